@@ -107,7 +107,7 @@ check: lint features ## run `make lint` and `make features`
 .PHONY: features
 features: tools ## run the tests of the features `kerberos` and `mutants`, and of the mutation tool
 	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --no-fail-fast --test mutants
-	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --no-fail-fast --test core --test sim mutant
+	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --no-fail-fast --test sim mutant
 	$(CARGO) test $(MUTATION_BUILD)
 
 .PHONY: lint
@@ -142,7 +142,7 @@ bench: tools ## run the benchmarks; prints a table and writes target/bench/summa
 	SYMBOLON=$(TARGET)/$(PROFILE:dev=debug)/symbolon $(TARGET)/release/symbolon-sim bench
 
 .PHONY: mutants
-mutants: tools ## search for every mutant with fresh seeds, shrink its plan, and compare guided search on the ten slowest; ARGS='--only floor-lost --json'
+mutants: tools ## search for every mutant with fresh seeds, shrink its plan, and compare guided search on the ten slowest; ARGS='--only tombstones-kept --json'
 	$(CARGO) run --locked --quiet --profile sim -p symbolon-sim --features mutants --bin symbolon-sim -- mutants $(or $(ARGS),--compare 10)
 
 .PHONY: mutation

@@ -162,15 +162,6 @@ fn member_added_during_concurrent_deletion_is_not_in_recreated_group() {
     assert!(world.cluster.nodes[0].view.is_member("eva", "staff"), "her other group stays");
 }
 
-#[cfg(feature = "mutants")]
-#[test]
-fn a_mutant_that_gives_a_new_group_the_members_of_a_former_one_is_caught() {
-    crate::common::mutant_checks::assert_catches(
-        symbolon_core::mutants::Mutant::FormerMembersReturn,
-        member_added_during_concurrent_deletion_is_not_in_recreated_group,
-    );
-}
-
 #[test]
 fn denial_wins_over_its_concurrent_removal() {
     let mut world = Fixture::new();

@@ -47,12 +47,3 @@ fn a_session_that_was_ended_by_its_id_alone_stays_ended() {
     cluster.run_ms(HOUR_MS - MINUTE_MS);
     assert!(!cluster.is_session_valid(1, &ended.cookie) && cluster.is_session_valid(1, &other.cookie));
 }
-
-#[cfg(feature = "mutants")]
-#[test]
-fn a_mutant_that_forgets_an_ended_session_too_soon_is_caught() {
-    crate::common::mutant_checks::assert_catches(
-        symbolon_core::mutants::Mutant::EndedSessionReturns,
-        a_session_that_was_ended_by_its_id_alone_stays_ended,
-    );
-}

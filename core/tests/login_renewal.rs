@@ -187,18 +187,3 @@ fn an_id_token_without_sid_is_a_hint_for_the_continued_session_only() {
     flow.cookie = Flow::sign_in(&flow.world);
     assert!(matches!(leave(&mut flow), LogoutOutcome::Ask(_)));
 }
-
-#[cfg(feature = "mutants")]
-#[test]
-fn mutants_of_renewal_are_caught() {
-    use symbolon_core::mutants::Mutant;
-
-    use crate::common::mutant_checks::assert_catches;
-
-    assert_catches(Mutant::SessionNotContinued, same_user_continues_the_session_and_the_former_cookie_gains_nothing);
-    assert_catches(Mutant::SignOutExpiresWithCookie, every_kind_of_sign_out_lasts_for_the_maximum_age_of_a_session);
-    assert_catches(
-        Mutant::RenewedSessionForgetsApps,
-        the_record_of_clients_is_extended_even_where_it_has_not_arrived,
-    );
-}

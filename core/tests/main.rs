@@ -1,7 +1,6 @@
 //! All tests of the core as one program, so that the fixtures are compiled and linked once.
 //!
-//! `make test AREA=core ONLY=oauth_token::` runs one file. Every test that needs the feature `mutants` has
-//! the word `mutant` in its path, so that this filter runs them all.
+//! `make test AREA=core ONLY=oauth_token::` runs one file.
 
 mod common;
 mod crdt_common;
@@ -27,8 +26,6 @@ mod crdt_campaign;
 mod crdt_expiring;
 mod crdt_large_store;
 mod crdt_laws;
-#[cfg(feature = "mutants")]
-mod crdt_mutants;
 mod crdt_store;
 mod crdt_vector;
 mod credential_exposure;
@@ -80,8 +77,6 @@ mod members_bounds;
 mod members_cluster_key;
 mod members_joining;
 mod members_leaving;
-#[cfg(feature = "mutants")]
-mod members_mutants;
 mod members_queries;
 mod merging;
 mod name_owners;

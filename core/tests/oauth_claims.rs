@@ -2,14 +2,10 @@
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{EditGroup, EditUser};
-#[cfg(feature = "mutants")]
-use symbolon_core::mutants::Mutant;
 use symbolon_core::oauth::{Authorization, TokenReply, discovery};
 use symbolon_core::request::{Outcome, Question, Refusal};
 use symbolon_core::state::{Claims, Group, Membership, Profile};
 
-#[cfg(feature = "mutants")]
-use crate::common::mutant_checks::assert_catches;
 use crate::oauth_fixture::flow::{EVA, Flow};
 use crate::oauth_fixture::*;
 
@@ -206,10 +202,4 @@ fn reserved_names_are_rejected_as_custom_claims() {
     apply(&mut flow, &edit(json!({ "name": "Eva", "claims": { "acr": ["2"] } }))).expect("only the name changes");
     flow.world.edit_client("web", |web| web.id_token_claims = Some(true));
     assert_eq!(claim_values(&mut flow, "openid+profile", "", "acr"), [Json::Null, json!("1")]);
-}
-
-#[cfg(feature = "mutants")]
-#[test]
-fn mutants_that_disclose_extra_groups_are_caught() {
-    assert_catches(Mutant::GroupsUnfiltered, token_groups_limits_the_visible_groups);
 }

@@ -657,16 +657,3 @@ fn a_trusted_browser_keeps_the_authentication_time_of_the_provider() {
     assert_eq!(session.authenticated, first.authenticated);
     assert!(session.authenticated < fixture.world.now);
 }
-
-#[cfg(feature = "mutants")]
-#[test]
-fn mutants_that_count_a_silent_sign_in_as_fresh_are_caught() {
-    use symbolon_core::mutants::Mutant;
-
-    use crate::common::mutant_checks::assert_catches;
-
-    assert_catches(
-        Mutant::TrustedBrowserRenewsAuthTime,
-        a_trusted_browser_keeps_the_authentication_time_of_the_provider,
-    );
-}

@@ -380,18 +380,6 @@ fn unconfirmed_node_accepts_only_restrictions() {
     assert!(cluster.ask(0, disable(false)).is_ok());
 }
 
-#[cfg(feature = "mutants")]
-#[test]
-fn availability_mutants_are_caught() {
-    use symbolon_core::mutants::Mutant::*;
-
-    use crate::common::mutant_checks::assert_catches;
-
-    assert_catches(WrongGuessUnavailable, wrong_password_is_refused_from_the_moment_that_a_peer_freezes);
-    assert_catches(SlowTransferCountsAsDone, node_behind_a_slow_link_validates_only_when_it_has_all_changes);
-    assert_catches(UnconfirmedNodeWrites, unconfirmed_node_accepts_only_restrictions);
-}
-
 #[test]
 fn restored_member_merges_no_revocation_before_it_has_verified_its_members() {
     let cluster = &mut three_members().cluster;

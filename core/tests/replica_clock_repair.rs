@@ -268,14 +268,3 @@ fn cutoff_under_a_slow_clock_lasts_its_full_time_after_the_correction() {
         }
     }
 }
-
-#[cfg(feature = "mutants")]
-#[test]
-fn clock_mutants_are_caught() {
-    use symbolon_core::mutants::Mutant::*;
-
-    use crate::common::mutant_checks::assert_catches;
-
-    assert_catches(OneVoteOutvotes, in_a_pair_only_the_clock_that_just_booted_yields);
-    assert_catches(PurgeIsFinal, entries_that_a_fast_clock_purged_are_restored_after_a_restart);
-}

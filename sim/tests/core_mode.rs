@@ -135,7 +135,7 @@ fn the_command_reports_the_limit_that_ended_shrinking() {
 #[cfg(not(feature = "mutants"))]
 #[test]
 fn build_without_mutants_prints_how_to_enable_them() {
-    for arguments in [&["mutants"][..], &["replay", "1", "--bug", "floor-lost"]] {
+    for arguments in [&["mutants"][..], &["replay", "1", "--bug", "tombstones-kept"]] {
         let output =
             Command::new(env!("CARGO_BIN_EXE_symbolon-sim")).args(arguments).output().expect("the command runs");
         let said = String::from_utf8(output.stderr).expect("the output is text");

@@ -1,4 +1,4 @@
-//! Tests of the checks `receipts`, `readiness` and `availability`: each accepts correct nodes under a fault, and
+//! Tests of the checks `readiness` and `availability`: each accepts correct nodes under a fault, and
 //! reports a mutant of the node crate under the same fault.
 
 use symbolon_sim::modes::turmoil_mode::{run, run_with_mutant};
@@ -22,19 +22,6 @@ fn assert_catches(plan: &str, mutant: &str, check: &str) {
         let mutant = mutant.parse().expect("the mutant is in the catalogue");
         assert_eq!(run_with_mutant(&plan, Some(mutant)).verdict.failure.map(|failure| failure.check), Some(check));
     }
-}
-
-#[test]
-fn receipt_before_the_timeout_is_reported_while_a_peer_is_down() {
-    let change = |at_ms| format!(r#"{{ at = "{at_ms}ms", on = "n1", do = {{ end-sessions = "eva" }} }},"#);
-    let changes: String = (3000..3800).step_by(100).map(change).collect();
-    let plan = r#"
-until = "7s"
-step = [
-    { at = "2500ms", on = "n1", do = { add-user = "eva", password = "password 0" } },
-    { at = "2800ms", on = "n2", do = { kill = true } },
-"#;
-    assert_catches(&format!("{plan}{changes}]"), "wait-timeout-ignored", "receipts");
 }
 
 #[test]

@@ -27,7 +27,7 @@ const QUICK_SHRINK_LIMITS: ShrinkLimits = ShrinkLimits { runs: 16, ..ShrinkLimit
 
 /// The runs that detect one mutant with a recorded seed, and every mutant with a dedicated scenario in core mode.
 fn sample_detections() -> impl Iterator<Item = (&'static CatalogueEntry, Detection)> {
-    let is_wanted = |entry: &&CatalogueEntry| entry.name == "order-of-arrival" || has_core_scenario(entry);
+    let is_wanted = |entry: &&CatalogueEntry| entry.name == "seen-may-come-back" || has_core_scenario(entry);
     CATALOGUE.iter().filter(is_wanted).map(|entry| {
         let catch = find_mutant(entry, None, CPU_BUDGET).catch;
         (entry, catch.unwrap_or_else(|| panic!("{} is not caught", entry.name)))
@@ -130,7 +130,7 @@ fn every_saved_plan_belongs_to_a_mutant_with_a_recorded_seed() {
 fn mutant_is_deactivated_after_the_run() {
     let plan = generate(0);
     let honest = run_with_mutant(&plan, None);
-    let _ = run_with_mutant(&plan, Some(ActiveMutant::Core(symbolon_core::mutants::Mutant::OrderOfArrival)));
+    let _ = run_with_mutant(&plan, Some(ActiveMutant::Core(symbolon_core::mutants::Mutant::SeenMayComeBack)));
     assert_eq!(run_with_mutant(&plan, None).trace, honest.trace);
 }
 

@@ -12,7 +12,6 @@ use zeroize::Zeroizing;
 
 use crate::compact::{CollectTree, CompactSort};
 use crate::config::MAX_USER_INVITATION_TTL;
-use crate::mutants::mutate;
 use crate::request::{
     Actor, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation,
 };
@@ -307,7 +306,7 @@ impl CreateApiToken {
             owner,
             former_owners,
             recoveries: creator.as_ref().and_then(|creator| state.known_recoveries(&creator.user)),
-            creator: mutate!(ApiTokenOutlivesCreator, creator, { None }),
+            creator,
             outlives_owner: source.as_ref().map(|_| true),
             source,
             resets: state.token_resets(),

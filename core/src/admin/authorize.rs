@@ -12,7 +12,6 @@ use crate::compact::CollectTree;
 use crate::login::exposure::CredentialChannel;
 use crate::login::provisioned::derive_mapped_changes;
 use crate::login::{RecheckOutcome, RecheckUser, Session};
-use crate::mutants::mutate;
 use crate::request::{
     Actor, AuditDetails, Change, Context, Outcome, Question, Refusal, SubjectParts, UserDenial, Work,
 };
@@ -84,10 +83,7 @@ fn check_user(state: &View, user: &str, needed: &[Permission]) -> Result<(), Ref
     if state.user(user).is_none_or(|user| user.is_disabled) {
         return Err(UserDenial::SessionEnded.into());
     }
-    let is_for_help_desk = |permission: &Permission| {
-        let is_allowed = TokenRole::HelpDesk.allows(*permission);
-        mutate!(HelpDeskResetsFactors, is_allowed, { is_allowed || *permission == Permission::Change })
-    };
+    let is_for_help_desk = |permission: &Permission| TokenRole::HelpDesk.allows(*permission);
     match state.is_admin(user) || state.is_helper(user) && needed.iter().all(is_for_help_desk) {
         true => Ok(()),
         false if state.has_withheld_role(user) => Err(UserDenial::RoleWithheld.into()),

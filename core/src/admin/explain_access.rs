@@ -3,7 +3,6 @@
 use crate::apps::ldap::has_own_dn;
 use crate::apps::saml::{self, IdentityProvider, NameIdFault};
 use crate::login::{AppPasswordStatus, DirectoryStatus, NewUserStatus, directory_status, new_user_status};
-use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::{
     AppProtocol, CellId, Client, CollectionValue, DenialReason, Enrolment, Membership, PasskeyLockout, View,
@@ -81,7 +80,6 @@ impl SignInObstacle {
 
     /// What the app's protocol lacks. `user` is `None` for a directory user who has no account yet.
     pub fn of_protocol(view: &View, (id, app): (&str, &Client), user: Option<&str>) -> Option<SignInObstacle> {
-        mutate!(WhyIgnoresProtocol, { return None });
         match app.protocol() {
             AppProtocol::OpenId | AppProtocol::Mcp => None,
             AppProtocol::ForwardAuth => {
@@ -132,9 +130,7 @@ impl Decision for ExplainAccess {
         let mut verdict = AccessExplanation {
             user: user.to_owned(),
             client: id.to_owned(),
-            barred: mutate!(WhyIgnoresDenial, denial, {
-                denial.filter(|reason| !matches!(reason, DenialReason::Denied { .. }))
-            }),
+            barred: denial,
             obstacle: SignInObstacle::of_account(view, user),
             awaits_invitation: key.is_some() && !view.has_sign_in_method(user),
             lockout: view.passkey_lockout(user),

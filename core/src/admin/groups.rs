@@ -10,7 +10,6 @@ use crate::compact::CollectTree;
 use crate::fault::Message;
 use crate::login::exposure;
 use crate::login::membership_origin::record_manual_change;
-use crate::mutants::mutate;
 use crate::request::{
     AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation, SideEffect, SubjectParts,
 };
@@ -254,9 +253,7 @@ impl Decision for SetMembership {
                 return Ok(((), vec![Change::remove::<Membership>(&id)]));
             }
             (false, false) => Vec::new(),
-            (_, true) => {
-                vec![Change::put(id, &Membership { sub: mutate!(GroupsInherited, Some(user.sub), { None }) })?]
-            }
+            (_, true) => vec![Change::put(id, &Membership { sub: Some(user.sub) })?],
             (true, false) => vec![Change::remove::<Membership>(&id)],
         };
         if !changes.is_empty() {

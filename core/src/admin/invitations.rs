@@ -332,7 +332,7 @@ impl Decision for UseInvitation {
             }
         }
         let record = InvitationUse { user: user.clone(), sub, at: on.now.wall };
-        changes.push(Change::put(InvitationUse::id(state, &id, sub), &record)?);
+        changes.push(Change::put(InvitationUse::id(&id, sub), &record)?);
         if let Some(token) = invitation.creator.as_ref().and_then(|creator| creator.api_token.as_deref()) {
             CredentialChannel::for_token(state, token).record_exposure(state, &mut changes);
         }

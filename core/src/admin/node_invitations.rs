@@ -8,7 +8,6 @@ use crate::compact::CompactSort;
 use crate::config::{INVITATION_TTL, MAX_CLOCK_CORRECTION};
 use crate::crdt::NodeId;
 use crate::crypto::Crypto;
-use crate::mutants::mutate;
 use crate::request::{Actor, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
     DataKey, EntryId, EntryKind, InvitationStatus, MissingData, NodeInvitation, NodeInviter, Statement, View,
@@ -48,7 +47,7 @@ impl Invitation {
 /// If the changes create a node invitation for an administrator, adds the record that makes it depend on them.
 pub(super) fn record_inviter(on: &Context<'_>, actor: &Actor, changes: &mut Vec<Change>) -> Result<(), Refusal> {
     let id = changes.iter().find_map(|change| if let Change::Invite(id) = change { Some(*id) } else { None });
-    let Some((id, user)) = mutate!(NodeInvitationOutlivesCreator, id.zip(actor.user()), { None }) else {
+    let Some((id, user)) = id.zip(actor.user()) else {
         return Ok(());
     };
     let account = on.state.token_owner(user).ok_or_else(|| Refusal::not_found("user", user))?;

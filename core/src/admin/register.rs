@@ -18,7 +18,6 @@ use crate::compact::CollectTree;
 use crate::config::Registration;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::oauth::near_miss::{NearMiss, explained};
 use crate::oauth::{
     FOREIGN_ALGORITHMS, HS256, McpClient, OAuthError, SignatureCache, pairwise, validate_access_token,
@@ -91,17 +90,7 @@ impl Register {
         let token = self.token.as_ref().ok_or_else(refused)?;
         let claims = match validate_access_token(on, token, &self.signature_cache) {
             Ok(accepted) => accepted.claims,
-            Err(fault) => {
-                mutate!(
-                    RegistrationIgnoresUser,
-                    return Err(fault.into_early_exit(refused(), OAuthError::not_ready())),
-                    {
-                        crate::oauth::verify(on.state, token, on.now.wall, &self.signature_cache)
-                            .map_err(|_| refused())?
-                            .claims
-                    }
-                )
-            }
+            Err(fault) => return Err(fault.into_early_exit(refused(), OAuthError::not_ready())),
         };
         let scopes = claims.scope.unwrap_or_default();
         // This endpoint checks no proof of possession, so it must not accept a sender-constrained token.

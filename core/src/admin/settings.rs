@@ -14,7 +14,6 @@ use super::roles::check_administrator_remains;
 use crate::compact::CollectTree;
 use crate::fault::{Invalid, Message};
 use crate::login::provisioned::derive_mapped_changes;
-use crate::mutants::{Mutant, trigger};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
     Client, CollectionValue, MAX_INTEGRATIONS, MAX_PROVIDERS, Namespace, PreviousSigningSecret, SectionName,
@@ -391,7 +390,7 @@ impl Decision for RemoveSettings {
         if *section == SectionName::Pages {
             changes.extend(SiteLogo::CELLS.map(|(_, id)| Change::remove::<SiteLogo>(id)));
         }
-        if trigger(Mutant::RemovedProviderKeepsSessions, section.is_user_source()) {
+        if section.is_user_source() {
             let stored = state.stored_sections(section);
             let issuers = stored.iter().filter_map(|value| value.account_issuer(section)).collect_tree();
             let users = state.users_with_account(&issuers);

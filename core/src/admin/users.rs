@@ -11,7 +11,6 @@ use crate::compact::CollectTree;
 use crate::config::StaticUser;
 use crate::fault::{Invalid, Message};
 use crate::login::{exposure, foreign_hash};
-use crate::mutants::mutate;
 use crate::request::{
     AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation, SideEffect,
     SubjectParts, Work,
@@ -107,9 +106,7 @@ impl AddUser {
         profile.name = profile.name.or_else(|| Some(display).filter(|display| *display != login_name));
         profile.chosen_name = profile.name.clone().filter(|_| claimant == NameClaimant::Visitor);
         profile.has_chosen_username = (claimant == NameClaimant::Visitor).then_some(true);
-        let sub = mutate!(SubFromName, Sub::random(*on.idempotent_bytes("subject", &login_name)), {
-            Sub::for_file_user("", &login_name)
-        });
+        let sub = Sub::random(*on.idempotent_bytes("subject", &login_name));
         let mut changes = new_user_changes(&login_name, profile, sub, hash, on.now.wall)?;
         for group in &self.groups {
             on.state.get::<Group>(group).ok_or_else(|| Refusal::not_found("group", group.as_str()))?;

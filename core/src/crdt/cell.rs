@@ -11,7 +11,6 @@ use super::clock::Hlc;
 use super::dot::{Dot, MAX_SEQ, ReplicaId};
 use super::fault::DeltaFault;
 use super::vector::VersionVector;
-use crate::mutants::mutate;
 use crate::time::Wall;
 
 /// The latest op of one replica on one key.
@@ -152,20 +151,12 @@ impl<V: Clone> Cell<V> {
                     }
                 }
                 // Only this side has the op. If the other side has seen it, the value was replaced or removed there.
-                (Some(a), b) if b.is_none_or(|b| b.dot.seq < a.dot.seq) => {
-                    let is_seen = seen_there(a.dot);
-                    a.superseded_if(mutate!(OrderOfArrival, is_seen, { is_seen || theirs.is_live() }))
-                }
+                (Some(a), b) if b.is_none_or(|b| b.dot.seq < a.dot.seq) => a.superseded_if(seen_there(a.dot)),
                 (_, Some(b)) => b.superseded_if(seen_here(b.dot)),
                 (_, None) => break,
             });
         }
-        let merged = Cell { ops: ops.into() };
-        mutate!(LastWriterWins, {
-            let last = latest(merged.siblings(), Wall(u64::MAX)).map(|sibling| sibling.dot);
-            return merged.without_siblings(|dot| Some(dot) != last).unwrap_or(merged);
-        });
-        merged
+        Cell { ops: ops.into() }
     }
 
     /// The live values, so that their representation can be changed. Their contents must stay the same.

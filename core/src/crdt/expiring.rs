@@ -9,7 +9,6 @@ use imbl::{OrdMap, OrdSet};
 
 use super::digest::{Digest, Fingerprint, HashSum};
 use crate::compact::{CollectTree, CompactSort};
-use crate::mutants::mutate;
 use crate::time::Wall;
 
 /// The width of an epoch, the span by which two replicas compare their entries: ten minutes.
@@ -256,8 +255,7 @@ impl<T: Entry> ExpiringMap<T> {
     /// Raises the purge mark to `up_to`, removes the entries that expire at or before it, and returns their keys.
     pub fn purge(&mut self, up_to: Wall) -> Vec<T> {
         self.purge_mark = self.purge_mark.max(up_to);
-        let last =
-            mutate!(RevocationPurgedEarly, self.purge_mark, { Wall(self.purge_mark.0.saturating_add(EPOCH_MS)) });
+        let last = self.purge_mark;
         let due =
             self.epochs.iter().filter(|((_, epoch), _)| epoch.start() <= last).flat_map(|(_, bucket)| &bucket.items);
         let mut expired: Vec<T> = due.filter(|(expiry, _)| *expiry <= last).map(|(_, key)| key.clone()).collect();

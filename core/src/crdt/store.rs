@@ -20,7 +20,7 @@ use super::dot::{Dot, MAX_SEQ, ReplicaId};
 use super::fault::DeltaFault;
 use super::index::DotIndex;
 use super::vector::VersionVector;
-use crate::mutants::{Mutant, enforce, mutate, trigger};
+use crate::mutants::mutate;
 
 /// A replicated map with removal. Cloning is O(1), and a clone is an immutable view.
 ///
@@ -173,9 +173,6 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
             self.tombstones.remove(&(*modified, key.clone()));
             for dot in cell.context() {
                 self.index.remove(dot, key);
-                mutate!(FloorLost, { continue });
-                mutate!(TombstonesDroppedEarly, { continue });
-                mutate!(ShallowContext, { continue });
                 self.gc_floor.raise(dot.replica, dot.seq);
             }
         }
@@ -217,18 +214,12 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     }
 
     fn apply_local_op(&mut self, replica: ReplicaId, key: K, value: Option<V>, hlc: Hlc) -> Dot {
-        let mut last = self.vector.get(replica);
-        mutate!(CounterFromCells, {
-            last = self.cells.iter().filter_map(|(_, cell)| Some(cell.op_of(replica)?.dot.seq)).max().unwrap_or(0);
-        });
+        let last = self.vector.get(replica);
         let dot = replica.dot(last + 1);
         let before = self.cells.get(&key).cloned();
         let cell = Cell::with_local_op(before.as_ref(), Op { dot, hlc, value });
         self.vector.raise(replica, dot.seq);
         self.replace_cell(key, before, cell);
-        mutate!(ShallowContext, {
-            self.drop_where(Bound::Unbounded, usize::MAX, |_| true);
-        });
         dot
     }
 
@@ -242,7 +233,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         // Growing these lists by doubling would raise the peak memory of a joining node.
         changes.put.reserve_exact(delta.cells.len());
         changes.born.reserve_exact(delta.cells.len());
-        if trigger(Mutant::VectorHeldBack, delta.full) {
+        if delta.full {
             self.apply_implied_removals(&delta, &mut changes);
         }
         for (key, theirs) in delta.cells {
@@ -253,7 +244,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         changes.advanced = self.advance_vector(&delta.vector, delta.full.then_some(&delta.floor));
         for key in &changes.put {
             let covered = self.cells.get(key).is_some_and(|cell| cell.is_covered_by(&self.vector));
-            assert!(enforce(Mutant::VectorHeldBack, covered), "no context runs ahead of the vector");
+            assert!(covered, "no context runs ahead of the vector");
         }
         Ok(changes)
     }
@@ -280,7 +271,6 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         let before = self.cells.get(&key).cloned();
         let empty_vector = VersionVector::new();
         let own_vector = mutate!(SeenMayComeBack, &self.vector, { &empty_vector });
-        let peer_vector = mutate!(SenderVectorIgnored, peer_vector, { &empty_vector });
         let merged = Cell::merge(before.as_ref(), theirs, |dot| own_vector.knows(dot), |dot| peer_vector.knows(dot));
         match &before {
             Some(before) if before.same_dots(&merged) => return,
@@ -293,7 +283,6 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     }
 
     fn advance_vector(&mut self, vector: &VersionVector, floor: Option<&VersionVector>) -> bool {
-        mutate!(VectorHeldBack, { return false });
         let advanced = !self.vector.covers(vector) || floor.is_some_and(|floor| !self.gc_floor.covers(floor));
         self.vector.join(vector);
         if let Some(floor) = floor {

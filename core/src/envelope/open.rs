@@ -9,7 +9,6 @@ use super::seal::key_wrap;
 use crate::config::MAX_FRAME_BYTES;
 use crate::crypto::{Crypto, DecapsulationKey, KeyId, VerifyingKey, kem_key_id, subject_key_id};
 use crate::fault::Reject;
-use crate::mutants::mutate;
 use crate::wire;
 
 /// A frame with the right structure. None of its content is verified yet.
@@ -78,7 +77,6 @@ impl VerifiedFrame<'_> {
         let mut content_key = Zeroizing::new([0; 32]);
         key_wrap(&shared).unwrap_key(&inner.wrapped_key, content_key.as_mut_slice()).map_err(|_| Reject::NotForUs)?;
         let sealed = [inner.ciphertext, &inner.tag].concat();
-        mutate!(PacketInClear, { return wire::packet::decode(inner.ciphertext) });
         let plaintext = crypto.aead.open(&content_key, &inner.nonce, &[], &sealed).ok_or(Reject::NotForUs)?;
         wire::packet::decode(&plaintext)
     }

@@ -7,7 +7,6 @@ use super::profile::{self, Inner, Outer, TAG_BYTES, WRAPPED_KEY_BYTES};
 use super::{Packet, Sealed};
 use crate::config::MAX_FRAME_BYTES;
 use crate::crypto::{Crypto, KemPublicKey, Secret32, SigningKey, hkdf32, kem_key_id, subject_key_id};
-use crate::mutants::mutate;
 use crate::wire;
 
 /// The greatest length that a frame adds to the body of its packet.
@@ -55,10 +54,7 @@ fn encrypt(crypto: &Crypto, recipient: &KemPublicKey, packet: &Packet) -> Option
     let (kem_ciphertext, shared) = crypto.kem.encapsulate(recipient, &*crypto.random)?;
     let content_key = crypto.bytes::<32>();
     let nonce = *crypto.bytes::<12>();
-    let mut sealed = crypto.aead.seal(&content_key, &nonce, &[], &wire::packet::encode(packet));
-    mutate!(PacketInClear, {
-        sealed[..].copy_from_slice(&[&wire::packet::encode(packet)[..], &[0; TAG_BYTES]].concat());
-    });
+    let sealed = crypto.aead.seal(&content_key, &nonce, &[], &wire::packet::encode(packet));
     let (ciphertext, tag) = sealed.split_last_chunk::<TAG_BYTES>().expect("the tag is at the end");
     let inner = Inner {
         recipient: kem_key_id(recipient),

@@ -119,16 +119,10 @@ impl Peer {
         let max_bytes = self.known.window.bytes();
         self.last_delta.record_part_bytes(max_bytes);
         let sending = self.known.outgoing.as_mut().filter(|_| !omits_cells);
-        let mut part = sending.and_then(|outgoing| outgoing.next_part(local.marks, max_cells, max_bytes));
-        mutate!(MovingView, {
-            if let Some(part) = &mut part {
-                let now = |key| local.view.cells.get(key).cloned();
-                part.cells.iter_mut().for_each(|(key, cell)| *cell = now(key).unwrap_or(cell.clone()));
-            }
-        });
+        let part = sending.and_then(|outgoing| outgoing.next_part(local.marks, max_cells, max_bytes));
         // Without a delta in progress, the message describes the current view. With one, it describes the view from
         // which the delta was computed.
-        let (number, vector, digest) = match mutate!(VectorReadLate, self.known.outgoing.as_ref(), { None }) {
+        let (number, vector, digest) = match self.known.outgoing.as_ref() {
             Some(outgoing) => (outgoing.number, outgoing.vector().clone(), outgoing.digest),
             None => {
                 let number = self.last_delta.current_number(local.number);

@@ -22,7 +22,6 @@ use super::parts::DeltaParts;
 use crate::config::{MAX_PART_CELLS, Thresholds};
 use crate::crdt::{Cell, Delta, DeltaCut, Digest, ReplicaId, VersionVector};
 use crate::fault::Reject;
-use crate::mutants::mutate;
 use crate::state::{CellId, Value};
 use crate::time::Tick;
 use crate::wire::mark::Mark;
@@ -370,16 +369,6 @@ impl IncomingDelta {
     /// Returns true if the delta adds nothing to a store with the vector `local_vector`.
     pub(crate) fn is_covered_by(&self, local_vector: &VersionVector) -> bool {
         local_vector.covers(&self.vector)
-    }
-
-    /// Always `None`, because nothing is merged before the last part has arrived. Only mutants return a delta here.
-    pub(super) fn premature_delta(&mut self) -> Option<ReceivedDelta> {
-        let mut cells = None;
-        mutate!(PartsAsTheyCome, { cells = Some(std::mem::take(&mut self.cells)) });
-        mutate!(VectorCommitsEarly, { cells = (self.next == 1).then(Vec::new) });
-        let cells = cells?;
-        let (vector, floor) = (self.vector.clone(), VersionVector::new());
-        Some(ReceivedDelta { delta: Delta { cells, vector, floor, full: false }, marks: self.marks.clone() })
     }
 
     /// The progress that is lost if the transfer is abandoned now, or `None` if no part has arrived.

@@ -11,7 +11,6 @@ use std::time::Duration;
 use super::peer::Peer;
 use super::schedule::{Gossip, PUSH_PEERS};
 use crate::crdt::NodeId;
-use crate::mutants::{Mutant, trigger};
 use crate::time::Tick;
 
 /// The shortest time between two probes of one peer. A round is also not overdue before this time.
@@ -127,7 +126,7 @@ impl Peer {
         }
 
         let Some(round) = &self.open_round else {
-            if trigger(Mutant::BackoffWithoutEnd, self.probe.retries < MAX_FUTILE_RETRIES) {
+            if self.probe.retries < MAX_FUTILE_RETRIES {
                 self.probe.is_unreachable = false;
                 self.probe.retries += 1;
                 self.schedule_urgent_round(false, now);

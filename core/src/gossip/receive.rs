@@ -467,7 +467,7 @@ impl Peer {
             Ok(PartOutcome::Last) => Ok(self.known.incoming.take().map(IncomingDelta::into_delta)),
             Ok(PartOutcome::Part) => {
                 self.rounds_without_progress = 0;
-                Ok(staging.premature_delta())
+                Ok(None)
             }
             Ok(PartOutcome::Nothing) => Ok(None),
             Err(reject) => {

@@ -19,7 +19,6 @@ use super::{ExchangeId, Stats};
 use crate::compact::CompactSort;
 use crate::config::GossipConfig;
 use crate::crdt::{Digest, NodeId};
-use crate::mutants::mutate;
 use crate::state::{Activity, View};
 use crate::time::Tick;
 use crate::wire::message::Nonce;
@@ -232,9 +231,7 @@ impl Gossip {
         let confirming = self.peers.get(&node).filter(|peer| peer.can_confirm_database);
         let doublings = confirming.map_or(failures, Peer::failures_since_contact);
         let backoff = config.interval.saturating_mul(1 << doublings.min(10)).min(config.heartbeat);
-        let backoff = mutate!(BackoffWithoutEnd, self.add_jitter(backoff), {
-            if failures >= 2 { Duration::from_secs(3600) } else { self.add_jitter(backoff) }
-        });
+        let backoff = self.add_jitter(backoff);
         if let Some(peer) = self.peers.get_mut(&node) {
             let sent = peer.open_round.take().map_or(now, |round| round.sent);
             let waited = now.since(sent);
@@ -383,7 +380,7 @@ impl Gossip {
                 || peer.needs_link_check(&view.config.gossip, now)
         };
         let equal = |peer: &&mut Peer| peer.is_equal(view, record_digest) && !needs_round(peer);
-        let Some(peer) = mutate!(NeverSkips, self.peers.get_mut(&node).filter(equal), { None }) else {
+        let Some(peer) = self.peers.get_mut(&node).filter(equal) else {
             return false;
         };
         peer.stats.skips += 1;

@@ -143,11 +143,6 @@ pub fn apply(keys: &mut Vec<OwnKey>, step: &KeyStep, crypto: &Crypto, now: Now) 
     let set = |keys: &mut Vec<OwnKey>, kid: &str, change: &dyn Fn(&mut OwnKey)| {
         keys.iter_mut().filter(|key| *key.published.kid == *kid).for_each(change);
     };
-    mutate!(KidReused, {
-        if matches!(step, KeyStep::Mint(_) | KeyStep::MintScheduled(_)) && reuse_retired_key(keys) {
-            return true;
-        }
-    });
     match step {
         KeyStep::Mint(algorithm) | KeyStep::MintScheduled(algorithm) => {
             let Some(mut key) = OwnKey::generate(*algorithm, crypto, now.wall) else { return false };
@@ -164,12 +159,6 @@ pub fn apply(keys: &mut Vec<OwnKey>, step: &KeyStep, crypto: &Crypto, now: Now) 
         KeyStep::Forget(kid) => keys.retain(|key| key.published.kid != *kid),
     }
     true
-}
-
-/// Turns a retired key into an upcoming one again, as the mutant `KidReused` does; false if there is none.
-fn reuse_retired_key(keys: &mut [OwnKey]) -> bool {
-    let old = keys.iter_mut().find(|key| matches!(key.published.stage, KeyStage::Retiring(_)));
-    old.map(|old| old.published.stage = KeyStage::Upcoming).is_some()
 }
 
 /// The key that signs with an algorithm: the active key, if there is one.

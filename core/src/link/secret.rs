@@ -87,7 +87,6 @@ impl Secret {
             MacMessageKind::Request => b"request\0",
             MacMessageKind::Response => b"response",
         };
-        let exporter = mutate!(ExporterUnbound, exporter, { &[0; 32] });
         *blake3::Hasher::new_keyed(&self.0).update(tag).update(exporter).update(payload).finalize().as_bytes()
     }
 
@@ -156,7 +155,6 @@ impl Secrets {
 
     /// Returns true if a link that was opened with this proof would still be accepted.
     pub fn still_accepts(&self, proof: SecretProof) -> bool {
-        mutate!(WithdrawnSecretKept, { return true });
         match (self.mode, proof.0) {
             (SecretMode::Off, _) | (SecretMode::Permissive, None) => true,
 
@@ -220,7 +218,6 @@ impl Secrets {
 
     /// The current secret, then the previous one; none while the mode is off.
     pub(super) fn accepted_secrets(&self) -> impl Iterator<Item = &Secret> {
-        let previous = mutate!(PreviousSecretRefused, self.previous.as_ref(), { None });
-        self.current.iter().chain(previous).filter(|_| self.mode != SecretMode::Off)
+        self.current.iter().chain(self.previous.as_ref()).filter(|_| self.mode != SecretMode::Off)
     }
 }

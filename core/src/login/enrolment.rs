@@ -16,7 +16,6 @@ use super::totp_setup::{self, AuthenticatorSetup};
 use super::webauthn::PublicKeyCredential;
 use super::{encrypted, passkey};
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Revocation};
 use crate::state::{
     Authenticator, CollectionValue, Enrolment, Enrolments, Passkey, PasskeyHandle, ResetCounts, Sub, TotpKey, View,
@@ -164,7 +163,6 @@ pub(super) fn record_enrolment(
     sub: Sub,
     changes: &mut Vec<Change>,
 ) -> Result<Option<ResetCounts>, Invalid> {
-    mutate!(ConcurrentEnrolmentsValid, { return Ok(Some(on.state.known_resets(user, sub))) });
     let enrolments = on.state.incremented_enrolments(user, sub);
     let removed = [Passkey::COLLECTION, PasskeyHandle::COLLECTION, TotpKey::COLLECTION];
     let former = on.state.factor_cells(user).into_iter().filter(|cell| removed.contains(&cell.collection));

@@ -14,7 +14,6 @@ use data_encoding::BASE32_NOPAD;
 use super::{account, passkey, webauthn};
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::request::{Change, Context};
 use crate::state::{
     Authenticator, Client, CollectionValue, FormerSubjects, MAX_PASSKEYS, Passkey, PasskeyHandle, RecoveryCodes, Sub,
@@ -147,7 +146,7 @@ pub(crate) fn check_subject_unused(state: &View, subject: &str) -> Result<(), In
 /// Derives a `sub` for the user, skipping any that a deleted user with the same name had.
 fn derive_unused_sub(state: &View, user: &str, source: SourceSubjects<'_>) -> Sub {
     // Namesakes who are imported concurrently must not merge: one's password would get the other's groups and role.
-    let name = mutate!(ImportMergesSources, source.source, { "" });
+    let name = source.source;
     let seed = source.sub.map_or_else(|| format!("{name}\n{}", source.email.unwrap_or_default()), str::to_owned);
     let mut generation = 0;
     loop {

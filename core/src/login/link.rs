@@ -29,7 +29,6 @@ use super::second_factor::{self, FirstFactorResult, Ticket};
 use super::session::{Session, amr};
 use super::webauthn::PublicKeyCredential;
 use crate::codec;
-use crate::mutants::mutate;
 use crate::request::{
     Actor, Change, Context, Decision, DecisionResult, EarlyExit, LinkKind, Refusal, Revocation, SubjectParts,
 };
@@ -242,7 +241,7 @@ impl LinkPayload {
         mailed_to: Option<&str>,
     ) -> LinkPayload {
         let subjects = CutoffSubject::of_user(user);
-        let known = on.state.cutoffs(mutate!(LinkWithoutCutoffs, &subjects[..2], { &subjects[..1] }));
+        let known = on.state.cutoffs(&subjects[..2]);
         let known = [0, 1].map(|index| known.0.get(index).map(CutoffVector::to_bytes).unwrap_or_default().into());
         let (user, mailed_to) = (user.to_owned(), mailed_to.map(str::to_owned));
         let mut payload = LinkPayload {

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::compact::CollectTree;
-use crate::mutants::mutate;
 use crate::request::Change;
 use crate::state::{Authenticator, CollectionValue, Credential, Passkey, RecoveryCodes, Sub, View};
 
@@ -77,10 +76,7 @@ fn credential_event<'a>(change: &'a Change, before: &'a View) -> Option<(&'a str
     let cell = change.cell()?;
     let (id, value) = (&*cell.id, if let Change::Put(_, value) = change { Some(value) } else { None });
     let (event, is_effective) = match (cell.collection, value) {
-        (Credential::COLLECTION, Some(value)) => {
-            mutate!(PasswordChangeUnannounced, { return None });
-            (PasswordSet, !value.read::<Credential>()?.is_in_directory())
-        }
+        (Credential::COLLECTION, Some(value)) => (PasswordSet, !value.read::<Credential>()?.is_in_directory()),
         (Credential::COLLECTION, None) => (PasswordRemoved, !before.credential(id)?.is_in_directory()),
         (Authenticator::COLLECTION, Some(_)) => (AuthenticatorAdded, true),
         (Authenticator::COLLECTION, None) => (AuthenticatorRemoved, before.authenticator(id).is_some()),

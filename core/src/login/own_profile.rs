@@ -12,7 +12,6 @@ use super::password::LoginFault;
 use super::session::Session;
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Revocation};
 use crate::state::name::{display_name, email_address};
 use crate::state::{Activity, CollectionValue, DataKey, EmailChange, Profile, Sub, User, View};
@@ -242,12 +241,7 @@ fn validate_email_link<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, U
     let pending = pending.filter(|pending| view.check(&(&*key, *pending), on.now.wall).is_ok());
     // Each request has a random ID, so a newer request invalidates the links of earlier ones.
     let is_pending = pending.is_some_and(|pending| (pending.id, &pending.address) == (id, &address));
-    let is_valid = |user: &User<'_>| {
-        let is_pending = mutate!(EmailLinkReusable, is_pending, {
-            is_pending || user.profile.verified_address() == Some(&address)
-        });
-        user.sub == sub && is_pending && view.profile_source(&key).is_none()
-    };
+    let is_valid = |user: &User<'_>| user.sub == sub && is_pending && view.profile_source(&key).is_none();
     let Some(user) = view.user(&key).filter(is_valid) else {
         // The request may have been made on another node a moment ago.
         return Err(EarlyExit::Missing(view.reference_lookup(DataKey::User(key)), EmailLinkFault::Invalid));

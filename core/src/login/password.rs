@@ -19,7 +19,6 @@ use super::session::{Session, amr};
 use super::upstream::{self, ExternalIdentity, UpstreamFault};
 use crate::config::Upstream;
 use crate::fault::Message;
-use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, DirectoryQuery, DirectoryResponse, EarlyExit, Work};
 use crate::state::name::normalize_name;
 use crate::state::{Activity, Credential, DataKey, ImportedPassword, Namespace, Sub, UpstreamIdentity, View};
@@ -161,7 +160,7 @@ impl LogIn {
             (Some(sub), _) => {
                 check_confirmation(on, name)?;
                 let result = second_factor::complete_first_factor(on, name, sub, amr::PASSWORD)?;
-                Ok((result, self.upgrade_hash(on, name, sub)?))
+                Ok((result, self.upgrade_hash(on, name)?))
             }
             // The email address matched a local user, but a directory user may have the same address.
             (None, Some(directory)) => self.check_in_directory(on, directory),
@@ -195,7 +194,7 @@ impl LogIn {
 
     /// Replaces the foreign hash of a password that has just been verified. The credential is not written, so this is
     /// not a new password.
-    fn upgrade_hash(&self, on: &Context<'_>, name: &str, sub: Sub) -> Result<Vec<Change>, EarlyExit<LoginFault>> {
+    fn upgrade_hash(&self, on: &Context<'_>, name: &str) -> Result<Vec<Change>, EarlyExit<LoginFault>> {
         // A node that cannot issue credentials yet, or is too busy to hash, leaves the upgrade to a later sign-in.
         let can_upgrade = || on.state.may(Activity::Issue(on.now)) && !on.known.was_hashing_refused();
         let Some(foreign) = on.state.foreign_password(name).filter(|_| can_upgrade()) else {
@@ -203,11 +202,8 @@ impl LogIn {
         };
         let work = || EarlyExit::Work(Work::HashPassword { password: self.password.clone() });
         let hash = on.known.new_password_hash().ok_or_else(work)?.to_owned();
-        let change = mutate!(
-            RehashRewritesCredential,
-            Change::put(name, &ImportedPassword { reference: foreign.reference.clone(), hash, is_upgraded: true }),
-            { Change::put(name, &Credential::new(hash, on.now.wall, sub)) }
-        );
+        let change =
+            Change::put(name, &ImportedPassword { reference: foreign.reference.clone(), hash, is_upgraded: true });
         Ok(change.into_iter().collect())
     }
 

@@ -10,7 +10,6 @@ use zeroize::Zeroizing;
 use super::password::{IssuedSession, LoginFault};
 use super::session::{self, Session};
 use crate::config::{MAX_EARLIER_SIGN_INS, MAX_SESSION_AGE};
-use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult};
 use crate::state::{Client, CutoffSubject, SessionClients, View};
 
@@ -44,7 +43,6 @@ impl Decision for RenewSession {
 
     fn evaluate(&self, on: &Context<'_>) -> DecisionResult<RenewedSession, LoginFault> {
         let previous = session::revocable_session(on, &self.former);
-        let previous = mutate!(SessionNotContinued, previous, { None });
         let (session, replaced, change) =
             match previous.as_ref().and_then(|previous| self.continue_session(on, previous)) {
                 Some(session) => {
@@ -85,7 +83,6 @@ impl RenewSession {
 fn extend_session_clients(view: &View, session: &Session) -> Option<Change> {
     let entry = SessionClients::entry_id(session.sid);
     let is_kept = view.entries.expiry(&entry).is_some_and(|expiry| expiry >= session.expires);
-    mutate!(RenewedSessionForgetsApps, { return None });
     if is_kept {
         return None;
     }

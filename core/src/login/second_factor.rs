@@ -12,7 +12,6 @@ use super::password::{IssuedSession, LoginFault};
 use super::session::{self, amr};
 use super::totp;
 use crate::config::CUTOFF_TTL;
-use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Question};
 use crate::state::{
     Activity, CredentialKind, CredentialRejection, CutoffSubject, DataKey, EntryId, EntryKind, KnownCutoffs,
@@ -346,7 +345,7 @@ impl Decision for VerifySecondFactor {
             }
             FactorProof::TrustedBrowser(cookie) if is_trusted_browser(on, &pending, cookie) => {
                 // The cookie does not show that the user is present, so the time of the first factor applies.
-                let at = mutate!(TrustedBrowserRenewsAuthTime, pending.authenticated, { None });
+                let at = pending.authenticated;
                 return Ok((backdate_session(on, open_session(on, user, *sub, &[first])?, at)?, Vec::new()));
             }
             FactorProof::TrustedBrowser(_) => return Err(LoginFault::WrongCode.into()),

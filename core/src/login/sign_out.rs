@@ -3,8 +3,7 @@
 //! Signing in again keeps the session ID, possibly on a node that has not received the sign-out yet. The fixed limit
 //! `MAX_SESSION_AGE` lets the record outlive every such cookie, however long a partition lasts.
 
-use crate::config::{CUTOFF_TTL, MAX_SESSION_AGE};
-use crate::mutants::mutate;
+use crate::config::MAX_SESSION_AGE;
 use crate::request::{Change, Context};
 use crate::state::EntryId;
 use crate::time::Wall;
@@ -21,12 +20,6 @@ pub(crate) fn sign_out(on: &Context<'_>, sid: [u8; 16], known_expiry: Option<Wal
 /// to issue because the sign-out has not reached it. `known_expiry` is the expiry of one cookie.
 pub(crate) fn sign_out_expiry(on: &Context<'_>, known_expiry: Option<Wall>) -> Wall {
     let (config, now) = (&on.state.config, on.now.wall);
-    mutate!(EndedSessionReturns, {
-        if known_expiry.is_none() {
-            return now.after(config.tokens.session_ttl);
-        }
-    });
-    mutate!(SignOutExpiresWithCookie, { return known_expiry.unwrap_or(now.after(CUTOFF_TTL)) });
     // The session may have begun just now, on a node whose clock is ahead.
     let latest =
         now.after(config.gossip.max_clock_drift * 2).after(MAX_SESSION_AGE).max(known_expiry.unwrap_or_default());

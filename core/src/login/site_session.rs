@@ -10,7 +10,6 @@ use minicbor::{Decode, Encode};
 use super::session::{self, MAX_COOKIE_CHARS, Session, amr};
 use crate::codec;
 use crate::config::SITE_CODE_TTL;
-use crate::mutants::mutate;
 use crate::request::{Context, EarlyExit};
 use crate::state::{
     CredentialKind, CredentialRejection, CutoffSubject, DataKey, DenialReason, KnownCutoffs, Requirements, Revocable,
@@ -86,7 +85,7 @@ impl SiteBinding<'_> {
 
     /// The head has a fixed length, and no other part but the last can contain a zero byte.
     fn associated_data(&self, head: &[u8], view: &View) -> Vec<u8> {
-        let site = mutate!(SiteCookieOpensOtherHost, self.site.as_str(), { "" });
+        let site = self.site.as_str();
         let state = self.state.unwrap_or_default();
         [head, view.config.cluster.as_bytes(), self.app.as_bytes(), site.as_bytes(), state.as_bytes()].join(&0)
     }

@@ -1,4 +1,4 @@
-//! Mutants: deliberate bugs that tests enable one at a time, to prove that some check detects each of them. Without
+//! Mutants: deliberate bugs that show that the simulator's invariants can fail, at most one for each. Without
 //! the `mutants` feature, [`on`] is always false, so the hooks cost nothing in production.
 //!
 //! Product code uses four hooks: [`enforce`], [`trigger`], [`perform!`] and [`mutate!`]. To read the production rule,
@@ -7,15 +7,12 @@
 macro_rules! mutant_table {
     (
         rules $rules:tt
-        unlisted { $($(#[$note:meta])* $unlisted:ident,)* }
         $($(#[$effect:meta])+ $variant:ident $name:literal $method:ident $run:tt, $rule:expr;)*
     ) => {
         /// A deliberate bug, implemented as a hook where a rule is enforced.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        #[allow(missing_docs, reason = "the test that detects an unlisted mutant describes it")]
         pub enum Mutant {
             $($(#[$effect])+ $variant,)*
-            $($(#[$note])* $unlisted,)*
         }
     };
 }
@@ -86,12 +83,6 @@ mod planted {
     pub const fn on(_: super::Mutant) -> bool {
         false
     }
-
-    /// Runs `act` with every rule in force.
-    #[inline(always)]
-    pub fn beside<T>(_: super::Mutant, _: bool, act: impl FnOnce() -> T) -> T {
-        act()
-    }
 }
 
 #[cfg(feature = "mutants")]
@@ -101,29 +92,17 @@ mod planted {
     use super::Mutant;
 
     thread_local! {
-        static PLANTED: Cell<(Option<Mutant>, Option<Mutant>)> = const { Cell::new((None, None)) };
+        static PLANTED: Cell<Option<Mutant>> = const { Cell::new(None) };
     }
 
     /// Switches off one rule on this thread. `None` restores all rules.
     pub fn plant(bug: Option<Mutant>) {
-        PLANTED.set((bug, None));
+        PLANTED.set(bug);
     }
 
     /// Returns true if this rule is switched off on this thread.
     pub fn on(bug: Mutant) -> bool {
-        let (planted, beside) = PLANTED.get();
-        planted == Some(bug) || beside == Some(bug)
-    }
-
-    /// Runs `act` with this rule switched off too, if `also` is true.
-    pub fn beside<T>(bug: Mutant, also: bool, act: impl FnOnce() -> T) -> T {
-        let before = PLANTED.get();
-        if also {
-            PLANTED.set((before.0, Some(bug)));
-        }
-        let done = act();
-        PLANTED.set(before);
-        done
+        PLANTED.get() == Some(bug)
     }
 }
 

@@ -9,7 +9,6 @@ use super::jwt::encode_unsigned;
 use super::rp_logout::app_sid;
 use super::{app_logout, client_signing_alg, pairwise, signer_for};
 use crate::login::Session;
-use crate::mutants::mutate;
 use crate::request::{Change, Context, LogoutOutcome, Outcome, Question, UrlSource, Work};
 use crate::state::{AppSessions, Client, CutoffSubject, EntryValue, SessionClients, Sub, View, status};
 use crate::time::Wall;
@@ -45,7 +44,7 @@ impl Question for SendLogoutTokens {
             let recipient = client.filter(|client| client.backchannel_logout_uri.is_some());
             let recipient =
                 recipient.filter(|client| !was_only_in_predecessor(on.state, self.sid, &clients, app, client));
-            let is_settled = match mutate!(VisitedAppUntold, recipient, { None }) {
+            let is_settled = match recipient {
                 // An app without a logout address needs no token, and a deleted one gets it from its record of
                 // sessions. If this node does not know the app yet, another node notifies it, or this one does later.
                 None => client.is_some() || on.state.is_denied(status::CLIENTS, app),

@@ -11,7 +11,6 @@ use super::jwt::{self, MAX_MAPPED_TOKEN_BYTES};
 use super::verify::{TokenError, is_key_retired};
 use crate::crypto::JwsAlgorithm;
 use crate::keys::thumbprint;
-use crate::mutants::mutate;
 use crate::request::Context;
 use crate::state::{Client, JwsSigner, View};
 use crate::time::Wall;
@@ -93,11 +92,9 @@ impl View {
 pub(super) fn verify_id_token_hint(on: &Context<'_>, token: &str) -> Result<Value, TokenError> {
     let (view, now) = (on.state, on.now.wall);
     let error = match view.verify_jws("JWT", token, now) {
-        Err(error @ (TokenError::RetiredKey | TokenError::UnknownKey(_))) => {
-            mutate!(RetiredKeyHintRejected, error, { return Err(error) })
-        }
+        Err(error @ (TokenError::RetiredKey | TokenError::UnknownKey(_))) => error,
         // A withdrawn key may be compromised, so it is not trusted even for a hint.
-        Err(error @ TokenError::WithdrawnKey) => mutate!(WithdrawnKeyHintTrusted, return Err(error), { error }),
+        Err(error @ TokenError::WithdrawnKey) => return Err(error),
         verdict => return verdict,
     };
     let ParsedJwt { algorithm, kid, claims, signing_input: signed, signature } =

@@ -11,7 +11,6 @@ use super::claims::for_access_token;
 use super::keycloak::roles::{self, Role};
 use super::keycloak::tokens;
 use crate::compact::CollectTree;
-use crate::mutants::mutate;
 use crate::state::attributes::{Attributes, GROUP_NAME, GROUP_PATH, INHERITED_GROUPS, SERVICE_GROUPS};
 use crate::state::claim_mapping::{CLIENT_PLACEHOLDER, IDENTITY_CLAIMS, is_reserved_claim};
 use crate::state::{
@@ -85,7 +84,7 @@ impl<'a> ClaimMapper<'a> {
                 visible.extend(listed);
             }
         }
-        if let Some(visible) = mutate!(MappedRolesUnfiltered, visible, { None }) {
+        if let Some(visible) = visible {
             roles.retain(|role| roles::contains_role(&visible, *role));
         }
         Some(ClaimMapper {

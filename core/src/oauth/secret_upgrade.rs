@@ -6,9 +6,8 @@ use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
 use super::client::{ClientRequest, secret_matches};
-use crate::mutants::mutate;
 use crate::request::{Change, Context, Outcome, Question, Work};
-use crate::state::{ClientSecret, CollectionValue, ImportedSecret, View};
+use crate::state::{CollectionValue, ImportedSecret, View};
 use crate::time::Wall;
 
 /// Checks a secret against a client's foreign hash, and upgrades the hash if it matches.
@@ -62,22 +61,7 @@ impl Question for UpgradeSecret {
         let (id, digest) = (self.id.as_str(), Sha256::digest(self.secret.as_bytes()).into());
         // Write only the import record. Rewriting the client's secret could undo a concurrent rotation on another
         // node.
-        let change = mutate!(
-            UpgradeRewritesSecret,
-            Change::put(id, &ImportedSecret { reference, foreign: None, upgraded: Some(digest) }),
-            {
-                Change::put(
-                    id,
-                    &ClientSecret {
-                        current: digest,
-                        former: None,
-                        registration: None,
-                        creation: None,
-                        replaced: None,
-                    },
-                )
-            }
-        );
+        let change = Change::put(id, &ImportedSecret { reference, foreign: None, upgraded: Some(digest) });
         match change {
             Ok(change) if matches => Outcome::Done { answer: true, changes: vec![change] },
             _ => Outcome::answer(false),

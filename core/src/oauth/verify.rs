@@ -155,7 +155,7 @@ fn check_claims(view: &View, claims: &AccessTokenClaims, expires: Wall, now: Wal
     }
     let skew = view.config.gossip.max_clock_drift;
     // The issuing node's clock may be ahead. The expiry gets no such leeway.
-    let horizon = mutate!(SkewForgotten, now.after(skew), { now });
+    let horizon = now.after(skew);
     let begins = claims.iat.max(claims.nbf.unwrap_or(0));
     if Wall::from_seconds(begins) > horizon || begins > claims.exp {
         return Err(TokenError::NotYetValid);

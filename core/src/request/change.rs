@@ -6,7 +6,6 @@ use super::Refusal;
 use crate::crdt::{Hlc, NodeId, ReplicaId};
 use crate::crypto::Secret32;
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::{
     AppHost, AppSessions, CellId, Collection, CollectionValue, EntryId, EntryKind, EntryValue, GrantId, Membership,
     Namespace, ObjectKind, Ownership, PinnedPeer, Profile, ScimMark, Statement, StatementKind, Value, View,
@@ -192,7 +191,6 @@ impl Change {
     /// Removes the members and aliases that other nodes added while former groups with these keys were being deleted.
     pub(crate) fn clear_previous_groups(state: &View, keys: &[&str]) -> Vec<Change> {
         let aliases = keys.iter().flat_map(|key| state.alias_cells(Namespace::Groups, key)).map(Change::Remove);
-        mutate!(FormerMembersReturn, { return aliases.collect() });
         let members = state.memberships_in(keys);
         aliases.chain(members.map(Change::remove::<Membership>)).collect()
     }

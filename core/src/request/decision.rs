@@ -3,7 +3,6 @@
 
 use super::{AuditDetails, Change, Context, Outcome, Question, Refusal, SubjectParts, Work};
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::{LookupQuorum, MissingData, Permission, View, WriteKind};
 
 /// A response with the changes to commit before it is sent, or an early exit. The default type parameters suit
@@ -120,7 +119,7 @@ impl<E> EarlyExit<E> {
     pub(crate) fn into_failed_guess(self) -> EarlyExit<E> {
         match self {
             EarlyExit::Missing(missing, fault) => {
-                let missing = mutate!(WrongGuessUnavailable, missing.with_quorum(LookupQuorum::None), { missing });
+                let missing = missing.with_quorum(LookupQuorum::None);
                 EarlyExit::Missing(missing, fault)
             }
             other => other,

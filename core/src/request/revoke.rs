@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::Change;
 use crate::compact::CollectTree;
-use crate::mutants::{mutate, perform};
+use crate::mutants::perform;
 use crate::state::{
     ApiToken, AppPassword, CellId, Client, CollectionValue, Consent, CutoffSubject, Namespace, NodeInvitation,
     NodeInviter, RevocationMark, View, is_mcp_client_key, name, status,
@@ -67,7 +67,6 @@ impl Change {
             Revocation::Everything => revoke_everything(&[CutoffSubject::Everybody], state),
             Revocation::Database => revoke_everything(&[CutoffSubject::Everybody, CutoffSubject::Acceptance], state),
             Revocation::FirstFactor(user) => {
-                mutate!(FirstFactorEndsLinks, { return Change::revoke(Revocation::User(user), state) });
                 revoke_user(Change::CutOffForFirstFactor(CutoffSubject::User(user).entry()), user, state)
             }
             Revocation::User(user) => revoke_user(Change::cut_off(CutoffSubject::User(user)), user, state),
@@ -116,7 +115,6 @@ impl Change {
 
 fn revoke_everything(subjects: &[CutoffSubject<'_>], state: &View) -> Vec<Change> {
     let mut changes: Vec<Change> = subjects.iter().copied().map(Change::cut_off).collect();
-    mutate!(ClusterRevocationExpires, { return changes });
     changes.push(Change::end_all_api_tokens());
     changes.extend(state.ids(Consent::COLLECTION, "").map(|id| Change::remove::<Consent>(id)));
     changes.extend(revoke_invitations(state, |_| true));

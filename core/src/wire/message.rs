@@ -21,7 +21,6 @@ use crate::config::{
 use crate::crdt::{BUCKETS, Cell, Digest, Epoch, Incarnation, NodeId, ReplicaId, Span};
 use crate::crypto::{Secret32, Signature};
 use crate::fault::Reject;
-use crate::mutants::mutate;
 use crate::state::{CellId, EntryKind, EntryValue, MAX_ENTRY_BYTES, TimedAuditEntry, Value, WrappingKeyId};
 use crate::time::Wall;
 
@@ -611,7 +610,6 @@ fn read_compressed_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Delt
     expect_array_len(d, 2)?;
     let mut part = read_part(d, table)?;
     let (encoded, max_cells) = (decompress(d.bytes()?)?, MAX_PART_CELLS - part.cells.len());
-    mutate!(CompressedCellsDropped, { return Ok(part) });
     part.cells.extend(decode_with(&encoded, |d| read_cells(d, table, max_cells))?);
     // Restores the order of the cut, in which a delta is cheapest to validate.
     part.cells.sort_by_key(|(key, _)| key.collection);

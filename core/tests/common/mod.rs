@@ -8,8 +8,6 @@ pub mod envelope;
 mod fake_algorithms;
 mod fast_crypto;
 pub mod forger;
-#[cfg(feature = "mutants")]
-pub mod mutant_checks;
 pub mod requests;
 pub mod sample;
 pub mod skip;

@@ -24,12 +24,6 @@ pub enum InjectedBug {
     MovingView,
     /// The version vector is read when the last part is sent.
     LateVector,
-    /// The receiver merges each part at once, and the version vector with the last one.
-    #[cfg(feature = "mutants")]
-    PartsAsTheyCome,
-    /// The store itself leaves out a rule.
-    #[cfg(feature = "mutants")]
-    Planted(symbolon_core::mutants::Mutant),
 }
 
 /// The way in which a history failed.
@@ -98,11 +92,6 @@ struct World {
 
 /// Plays one history to its end. Returns `None` if the oracle finds no error.
 pub fn run(size: HistorySize, mistake: Option<InjectedBug>) -> Option<Violation> {
-    #[cfg(feature = "mutants")]
-    symbolon_core::mutants::plant(match mistake {
-        Some(InjectedBug::Planted(bug)) => Some(bug),
-        _ => None,
-    });
     let mut world = World::new(size, mistake);
     for at in 0..size.steps {
         if let Err(wrong) = world.step(at as u64) {
@@ -244,10 +233,6 @@ impl World {
             let vector = transfer.cut.vector().clone();
             self.merge(transfer.to, Delta { cells: Vec::new(), vector, floor: VersionVector::new(), full: false })?;
         }
-        #[cfg(feature = "mutants")]
-        if self.injected_bug == Some(InjectedBug::PartsAsTheyCome) {
-            self.apply_at_once(transfer, &mut part)?;
-        }
         transfer.staged.push(part);
         if last {
             self.finish(transfer)?;
@@ -378,21 +363,5 @@ impl World {
         let owed = survived.difference(&dead).filter(|dot| self.log[dot].value.is_some());
         let lost: BTreeSet<Dot> = owed.filter(|dot| !got.contains(&(self.log[dot].key, **dot))).copied().collect();
         if lost.is_empty() { Ok(()) } else { Err(Violation::Lost(lost)) }
-    }
-
-    /// Merges the cells of one part at once, and leaves the version vector to the last one.
-    #[cfg(feature = "mutants")]
-    fn apply_at_once(&mut self, transfer: &Transfer, part: &mut CutPart<Key, Value>) -> Result<(), Violation> {
-        use symbolon_core::mutants::{Mutant, beside};
-        let cut = &transfer.cut;
-        let (vector, floor) = (cut.vector().clone(), cut.floor().clone());
-        let cells = if cut.is_full() { part.cells.clone() } else { std::mem::take(&mut part.cells) };
-        let delta = Delta { cells, vector, floor, full: cut.is_full() };
-        beside(Mutant::VectorHeldBack, true, || self.merge(transfer.to, delta))?;
-        let arrived: BTreeSet<Key> =
-            cut.part(part.index).into_iter().flat_map(|part| part.cells).map(|c| c.0).collect();
-        let truth = transfer.expected_dots.iter().filter(|dot| arrived.contains(&self.log[dot].key));
-        self.members[transfer.to].expected_dots.extend(truth);
-        Ok(())
     }
 }

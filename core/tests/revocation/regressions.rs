@@ -335,15 +335,3 @@ fn app_password_is_suspended_after_30_days_without_a_provider_sign_in() {
         assert_eq!(denial(f.probe(0)), Some(AppPasswordDenial::ProviderSignInRequired));
     }
 }
-
-#[cfg(feature = "mutants")]
-#[test]
-fn each_mutant_fails_its_test() {
-    use symbolon_core::mutants::Mutant::*;
-
-    use crate::common::mutant_checks::assert_catches;
-
-    assert_catches(CutoffExpiresDuringPartition, cutoff_outlasts_the_credentials_that_a_partitioned_node_issued);
-    assert_catches(RegistrationIgnoresUser, deleted_user_registers_no_app);
-    assert_catches(FixedMcpClientKeepsScope, fixed_mcp_client_loses_the_scopes_that_its_server_loses);
-}

@@ -217,22 +217,3 @@ fn revocation_covers_credentials_from_a_node_that_returns_later() {
     let found: Vec<String> = cases.flat_map(|(event, days)| deviations_after_isolation(event, days)).collect();
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
-
-#[cfg(feature = "mutants")]
-#[test]
-fn table_catches_each_mutant_in_its_row() {
-    use symbolon_core::mutants::Mutant::*;
-    use symbolon_core::mutants::plant;
-
-    for (mutant, event, is_isolated, row) in [
-        (ClusterRevocationExpires, EndAllSessions, true, "own API token"),
-        (ApiTokenOutlivesCreator, Delete, false, "API token for another owner"),
-        (NodeInvitationOutlivesCreator, RevokeTokens, false, "node invitation by a script"),
-        (FirstFactorEndsLinks, FirstFactor, false, "link by eva"),
-    ] {
-        plant(Some(mutant));
-        let found = if is_isolated { deviations_after_isolation(event, 90) } else { deviations(event, &[]) };
-        plant(None);
-        assert!(found.iter().any(|line| line.starts_with(row)), "{mutant:?}: {found:?}");
-    }
-}

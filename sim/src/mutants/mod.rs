@@ -32,7 +32,6 @@ macro_rules! detection {
 macro_rules! mutant_table {
     (
         rules { $($constant:ident = $text:literal;)* }
-        unlisted $unlisted:tt
         $($(#[doc = $effect:literal])+ $variant:ident $name:literal $method:ident $run:tt, $rule:expr;)*
     ) => {
         use super::{ActiveMutant, CatalogueEntry, DetectionMethod};

@@ -64,8 +64,7 @@ const RULES: &[Rule] = &[
     },
     Rule {
         patterns: &["verify::verify", "oauth::verify", "verify(on.state,", "verify(view,", "PresentedToken::read("],
-        // Registration has a mutant that skips the user.
-        permitted: &["oauth/verify.rs", "oauth/token_user.rs", "oauth/revoke.rs", "admin/register.rs"],
+        permitted: &["oauth/verify.rs", "oauth/token_user.rs", "oauth/revoke.rs"],
         remedy: "call `validate_access_token`, which also checks the token's user",
     },
     Rule {

@@ -5,7 +5,6 @@ use serde_json::{Value as Json, json};
 
 use super::{Fields, apps, settings};
 use crate::compact::CollectTree;
-use crate::mutants::{Mutant, enforce};
 use crate::state::{
     ClaimTypes, Claims, Client, CollectionValue, CustomClaims, Group, ObjectKind, Ownership, Profile, Scope, View,
     name,
@@ -51,8 +50,7 @@ pub fn managed_by(state: &View, kind: ObjectKind, key: &str) -> Vec<String> {
 pub(super) fn owned_objects(state: &View, configuration: &str) -> impl Iterator<Item = (ObjectKind, String)> {
     let records = state.ids(Ownership::COLLECTION, "").filter_map(|id| Ownership::parse(id));
     let own = records.filter(move |(kind, key, owner)| {
-        enforce(Mutant::ApplyIgnoresOwner, *owner == configuration)
-            && managed_by(state, *kind, key).iter().any(|it| it == owner)
+        *owner == configuration && managed_by(state, *kind, key).iter().any(|it| it == owner)
     });
     own.map(|(kind, key, _)| (kind, key.to_owned()))
 }

@@ -18,7 +18,6 @@ use crate::compact::CollectTree;
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 use crate::login::provisioned::derive_mapped_changes;
-use crate::mutants::mutate;
 use crate::request::{Actor, Change, Context, Refusal};
 use crate::state::{Client, CollectionValue, Membership, ObjectKind, Ownership, SectionName, View, status};
 
@@ -42,7 +41,6 @@ pub(super) fn compute_step(
     let identity = object_identity(on.state, kind, &key);
     let owners = identity.as_ref().map(|identity| on.state.owners(kind, &key, identity)).unwrap_or_default();
     let own_record = owners.get(&run.configuration);
-    let own_record = mutate!(ApplyIgnoresOwner, own_record, { own_record.or(owners.values().next()) });
     let mut draft = Draft {
         on,
         run,

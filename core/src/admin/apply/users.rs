@@ -8,7 +8,6 @@ use super::{DENIED_APPS_FIELD, DesiredObject, FieldChange, Fields, apps};
 use crate::admin::{AddUser, EditGroup, EditUser, Password, SetDisabled, SetMembership, apply_json_patch};
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::request::Change;
 use crate::state::{AppDenial, AppliedMark, CellId, CollectionValue, Group, Namespace, ObjectKind, Profile, status};
 
@@ -73,10 +72,7 @@ fn set_groups(draft: &mut Draft<'_>, listed: &NameSet) -> DraftResult {
     let keys = listed.iter().map(|group| draft.state.group_key(group).to_owned());
     let (wanted, missing): (NameSet, NameSet) = keys.partition(|group| draft.state.get::<Group>(group).is_some());
     let current: NameSet = draft.state.groups_of(draft.key).map(str::to_owned).collect_tree();
-    let (mut withdrawn, added) = draft.merge_access(&wanted, &current);
-    mutate!(ApplyRestoresMembership, {
-        withdrawn.clear();
-    });
+    let (withdrawn, added) = draft.merge_access(&wanted, &current);
     missing.union(&withdrawn).for_each(|group| draft.add_note("membership_removed", group));
     added.iter().for_each(|group| draft.add_note("membership_added", group));
     let result = &(&wanted - &withdrawn) | &added;

@@ -14,7 +14,6 @@ use crate::admin::site_hosts::shared_host_warning;
 use crate::crdt::{Hlc, ReplicaId};
 use crate::fault::{Invalid, Message};
 use crate::login::foreign_hash;
-use crate::mutants::mutate;
 use crate::request::{Change, Context, EarlyExit, Refusal};
 use crate::state::{
     CellId, Client, ClientAuthMethod, ClientSecret, CollectionValue, SiteOrigin, View, normalized_origin, origin_host,
@@ -136,7 +135,6 @@ impl<'a> ImportPass<'a> {
         let groups =
             app.groups.as_ref().map(|groups| self.allowed_group_keys(groups, &mut consequences)).transpose()?;
         consequences.extend(groups.as_ref().filter(|keys| keys.is_empty()).map(|_| Consequence::AppAdmitsNobody));
-        let groups = mutate!(ImportOpensApp, groups, { groups.filter(|keys| !keys.is_empty()) });
         // Both fields are stated, so that nothing remains of the rule of a deleted app with this ID.
         let rule = json!({ "for": groups, "second_factor": app.second_factor.then_some("required") });
         let has_secret = client.auth_method.has_secret();

@@ -7,7 +7,6 @@ use super::{Consequence, ImportPass, PasskeyRecord, RecordProblem, TotpRecord, U
 use crate::fault::{Invalid, Message};
 use crate::login::foreign_hash;
 use crate::login::imported::{self, ImportedPasskeys, SourcePasskey, SourceTotp};
-use crate::mutants::mutate;
 use crate::request::Change;
 use crate::state::{Credential, FactorResets, Profile, Sub};
 
@@ -76,7 +75,7 @@ impl ImportPass<'_> {
             }
             None => None,
         };
-        if let Some(reason) = mutate!(ImportDropsFactor, reason, { None }) {
+        if let Some(reason) = reason {
             // A passkey that is imported signs its user in by itself, with two factors.
             consequences.push(match has_passkey {
                 true => Consequence::PasswordLost(reason.to_owned()),

@@ -10,7 +10,6 @@ use crate::admin::apply_json_patch;
 use crate::compact::CollectTree;
 use crate::fault::Message;
 use crate::login::imported::{self, SourceSubjects};
-use crate::mutants::mutate;
 use crate::request::{Change, DirectoryResponse, SideEffect};
 use crate::state::name::{self, normalize_name};
 use crate::state::text::check_name;
@@ -27,8 +26,7 @@ const NAME_MARKER_KIND: &str = "user";
 pub(super) fn earlier_import_marker(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
     let by_sub = user.sub.iter().map(|sub| options.marker_id(SUB_MARKER_KIND, &SubjectOwner::id(sub)));
     let mut ids = by_sub.chain([options.marker_id(NAME_MARKER_KIND, &normalize_name(&user.name))]);
-    let marker = ids.find(|id| state.value(ImportMarker::COLLECTION, id).is_some());
-    mutate!(ImportRestoresUser, marker, { marker.filter(|_| state.user(&user.name).is_some()) })
+    ids.find(|id| state.value(ImportMarker::COLLECTION, id).is_some())
 }
 
 /// The login name of a user whom the import creates.

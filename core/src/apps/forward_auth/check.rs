@@ -11,7 +11,6 @@ use super::own_origins::is_refused_write;
 use super::public::{Exemption, exemption};
 use super::request::{Headers, ProxyRequest, SitePath};
 use crate::login::{AppPasswordDenial, SiteBinding, SiteSession, SiteSessionFault, audit_user_name};
-use crate::mutants::{self, Mutant, mutate};
 use crate::request::{Context, EarlyExit, Outcome, Question};
 use crate::state::{
     Activity, AppProtocol, BypassAddress, Client, DataKey, HostLookupError, SiteLookupError, SiteOrigin,
@@ -260,8 +259,7 @@ pub fn check_request<'a>(
     let request = ProxyRequest::read(headers).filter(|request| request.method.is_some() && request.uri.is_some());
     let Some(request) = &request else { return Outcome::answer(CheckedRequest::refused(CheckResult::BadRequest)) };
 
-    let skips_availability = mutate!(SiteCheckWhileStale, false, { true });
-    mutants::beside(Mutant::AnswersBehind, skips_availability, || decide_access(on, cookie_cache, options, request))
+    decide_access(on, cookie_cache, options, request)
 }
 
 fn decide_access(

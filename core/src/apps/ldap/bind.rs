@@ -12,7 +12,6 @@ use zeroize::Zeroizing;
 use super::dn::{Dn, DnBuilder, TreePosition};
 use super::{LdapResult, ResultCode, check_available};
 use crate::login::{AppPasswordDenial, FirstFactorResult, IssuedSession, LogIn, LoginFault, is_app_password};
-use crate::mutants::mutate;
 use crate::oauth::secret_matches;
 use crate::request::{Context, Decision, DecisionResult, EarlyExit};
 use crate::state::name::normalize_name;
@@ -126,9 +125,7 @@ impl Bind {
         let (user, sub): (Arc<str>, _) = match first_factor {
             FirstFactorResult::In(IssuedSession { session, .. }) => (session.user.as_str().into(), session.sub),
             // Peers are asked as after a wrong password, so that the time does not reveal that this one is correct.
-            FirstFactorResult::Half(_) => mutate!(LdapBindSkipsSecondFactor, return Err(needs_app_password()), {
-                (user.clone(), on.state.user(&user).ok_or_else(needs_app_password)?.sub)
-            }),
+            FirstFactorResult::Half(_) => return Err(needs_app_password()),
         };
         let cutoffs = on.state.cutoffs(&CutoffSubject::of_access(&user, app));
         let marks = on.state.snapshot_marks(&RevocationMark::for_user_and_app(&user, app));
@@ -246,9 +243,7 @@ impl Binding {
         let client = match self.check_validity(view, now) {
             Err(BindFault::Unavailable) => return Err(LdapResult::UNAVAILABLE),
             Ok(client) => client,
-            Err(_) => {
-                mutate!(LdapBindingUnchecked, return Err(ended), { view.get::<Client>(&self.app).ok_or(ended)? })
-            }
+            Err(_) => return Err(ended),
         };
         // An app that synchronizes would take an empty list for the deletion of all its users.
         for rule in view.app_rules(&self.app) {

@@ -10,7 +10,6 @@ use super::entry::{Entry, GroupEntry, UserEntry};
 use super::index::{IndexTerm, IndexedField, LdapIndex};
 use super::{LdapResult, ResultCode, check_available, subschema};
 use crate::apps::AppIdentity;
-use crate::mutants::mutate;
 use crate::state::name::normalize_name;
 use crate::state::{AppRule, Client, Group, Namespace, View};
 use crate::time::Now;
@@ -119,7 +118,7 @@ impl<'a> Tree<'a> {
 
     /// The key of the only user whom the connection may read, if it is bound as that user.
     pub(super) fn bound_user_key(&self) -> Option<&'a Arc<str>> {
-        mutate!(LdapUserReadsAll, self.reader?.0.user(), { None })
+        self.reader?.0.user()
     }
 
     /// The visible user with this normalized name.

@@ -11,7 +11,6 @@ use super::response::{AssertionContent, ResponseBuilder, Status, UnsignedRespons
 use super::subject::name_id;
 use crate::apps::AppIdentity;
 use crate::login::{OpenSession, Session, SessionFault};
-use crate::mutants::mutate;
 use crate::oauth::{Authorization, Authorize, Form, SamlHandover};
 use crate::request::{Change, Context, Outcome, Question};
 use crate::state::{
@@ -157,7 +156,7 @@ impl SignOnAttempt<'_> {
         if request.force_authn && !(session.can_be_fresh() && self.handover.proves_sign_in(on, session)) {
             return Outcome::answer(self.require_sign_in());
         }
-        if let Some(reason) = mutate!(SamlAccessUnchecked, session.may_use(view, app).err(), { None }) {
+        if let Some(reason) = session.may_use(view, app).err() {
             let status =
                 if reason == DenialReason::NoSecondFactor { Status::NoPassive } else { Status::RequestDenied };
             let step = self.prompt_unless_passive(

@@ -16,7 +16,6 @@ use serde_json::{Map, Value};
 use super::{DirectoryStatus, directory_status};
 use crate::config::Upstream;
 use crate::login::upstream::ExternalIdentity;
-use crate::mutants::mutate;
 use crate::request::{
     Change, Context, DirectoryResponse, Outcome, Question, Revocation, SubjectParts, WorkResult, WorkResults,
 };
@@ -130,7 +129,6 @@ impl Recheck {
         let batch = std::mem::take(&mut self.batch);
         let (Some(mut response), Some(directory)) = (response, view.directory()) else {
             self.has_failed = true;
-            mutate!(OutageSignsOut, { self.locked.extend(batch) });
             return;
         };
         self.is_directory_empty |= response.is_directory_empty;
@@ -249,9 +247,7 @@ impl Question for RecheckUser {
             DirectoryStatus::Active(changes) => (false, changes),
             DirectoryStatus::Inactive if self.user.may_revoke => account.revoke_access(on.now.wall),
             // A directory outage must not sign users out.
-            DirectoryStatus::Unavailable => {
-                mutate!(OutageSignsOut, (false, Vec::new()), { account.revoke_access(on.now.wall) })
-            }
+            DirectoryStatus::Unavailable => (false, Vec::new()),
             DirectoryStatus::Inactive | DirectoryStatus::Unmanaged | DirectoryStatus::NeedsQuery(_) => {
                 (false, Vec::new())
             }
@@ -333,7 +329,7 @@ impl<'a> StoredAccount<'a> {
     }
 
     fn hbac_group(&self) -> Option<&'a str> {
-        let group = mutate!(HbacRemovalDeferred, self.directory.hbac_group(), { None })?;
+        let group = self.directory.hbac_group()?;
         Some(self.state.group_key(group))
     }
 

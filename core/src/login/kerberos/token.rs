@@ -7,7 +7,6 @@
 use sha2::{Digest, Sha256};
 
 use crate::config::MAX_KERBEROS_TOKEN_BYTES;
-use crate::mutants::mutate;
 
 /// The object identifiers 1.3.6.1.5.5.2, 1.2.840.113554.1.2.2 and 1.2.840.48018.1.2.2.
 const SPNEGO_OID: &[u8] = b"\x2b\x06\x01\x05\x05\x02";
@@ -69,8 +68,7 @@ impl NegotiateToken {
         let [Some(_), Some(_), Some(_), Some(_), Some(encrypted)] = parse_fields(ap_req)? else { return None };
         let [Some(_), _, Some(cipher)] = parse_fields(encrypted)? else { return None };
         let cipher = parse_sole_element(OCTET_STRING, cipher).filter(|cipher| !cipher.is_empty())?;
-        let hashed = mutate!(KerberosWrappingHashed, cipher, { bytes });
-        Some(NegotiateToken { ap_req: ap_req.to_vec(), authenticator: Sha256::digest(hashed).into(), mechanism })
+        Some(NegotiateToken { ap_req: ap_req.to_vec(), authenticator: Sha256::digest(cipher).into(), mechanism })
     }
 
     /// The SHA-256 hash of the authenticator's ciphertext.

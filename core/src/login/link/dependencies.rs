@@ -6,7 +6,6 @@ use minicbor::{Decode, Encode};
 
 use super::{LinkCreator, LinkFault, LinkPayload};
 use crate::login::exposure::CredentialChannel;
-use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::EarlyExit;
 use crate::state::{
     CredentialKind, CredentialRejection, CutoffSubject, CutoffVector, DataKey, KnownCutoffs, Permission,
@@ -71,7 +70,7 @@ impl Revocable for LinkPayload {
             }
         }
         if let Some(id) = self.api_token() {
-            enforce(Mutant::LinkOutlivesApiToken, require.creator_token_not_revoked(id))?;
+            require.creator_token_not_revoked(id)?;
         }
         let LinkCreator::User { user, sub } = &self.creator else { return Ok(()) };
         // The link may come from a stolen session.
@@ -153,7 +152,7 @@ impl LinkPayload {
 
     /// Checks that the API token that created the link still has the rights to create it.
     pub(super) fn check_api_token(&self, view: &View) -> Result<(), EarlyExit<LinkFault>> {
-        let Some(id) = mutate!(LinkOutlivesApiToken, self.api_token(), { None }) else { return Ok(()) };
+        let Some(id) = self.api_token() else { return Ok(()) };
         let is_permitted =
             view.token_access(id).is_some_and(|access| access.check_may_create_link(view, &self.user).is_ok());
         if is_permitted { Ok(()) } else { Err(LinkFault::Void.into()) }

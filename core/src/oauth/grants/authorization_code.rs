@@ -180,11 +180,6 @@ fn redeem_at_issuing_node(
             Err(reject_grant("the node that issued the code has restarted or discarded it: sign in again"))
         }
         ArbiterReply::Unreachable | ArbiterReply::Majority | ArbiterReply::Issuer(_) => {
-            mutate!(UnreachableIssuerGrants, {
-                if matches!(reply, ArbiterReply::Unreachable) {
-                    return Ok(());
-                }
-            });
             let error = "the node that issued the code is unreachable: sign in again";
             Err(OAuthError::temporarily_unavailable(error).into())
         }

@@ -153,13 +153,9 @@ fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAu
     let grant = GrantId(refresh.grant);
     refresh.sign_in.authorize(request)?;
     let server = refresh.sign_in.mcp_server(on.state)?;
-    let allows_reuse = server.is_some_and(|(_, server)| on.state.reuses_mcp_refresh_tokens(server));
-    mutate!(ReusableRefreshOutlivesRevocation, refresh.validate(on)?, {
-        if !allows_reuse {
-            refresh.validate(on)?;
-        }
-    });
+    refresh.validate(on)?;
     let scope = narrow_scope(request, &refresh.sign_in)?;
+    let allows_reuse = server.is_some_and(|(_, server)| on.state.reuses_mcp_refresh_tokens(server));
     // A token that was spent before reuse was allowed stays spent.
     let is_reusable = allows_reuse && on.state.rotation(grant).is_none_or(|last| last.index < refresh.rotation_index);
     let rotates = refresh.rotation_index != 0 && !is_reusable;

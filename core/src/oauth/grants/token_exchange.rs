@@ -10,7 +10,6 @@ use super::super::verify::SignatureCache;
 use super::super::{AccessTokenClaims, ActClaim, OAuthError, jwt};
 use super::access_token::{self, AudienceRef, TokenLimits, TokenSubject};
 use super::{Grant, GrantRequest};
-use crate::mutants::mutate;
 use crate::request::{DecisionResult, EarlyExit};
 use crate::state::{CutoffSubject, DataKey, ExchangeRule, GrantId, KnownCutoffs, Scope};
 
@@ -62,7 +61,7 @@ fn exchange_token(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, O
     let owner = match (&user, claims.grant.as_deref().and_then(jwt::decode_exact)) {
         (Some(user), Some(grant)) => {
             // The new token keeps the original's grant ID, so that revoking the grant revokes both.
-            let (sub, grant) = (&claims.sub, GrantId(mutate!(ExchangeOwnGrant, grant, { [0; 16] })));
+            let (sub, grant) = (&claims.sub, GrantId(grant));
             TokenSubject::User { user, resources: &[], sub, grant, known: &known, details: &[] }
         }
         (Some(_) | None, _) => TokenSubject::Service { sub: &claims.sub, known: &known },

@@ -5,7 +5,6 @@ use minicbor::{Decode, Encode};
 
 use super::is_reserved_scope;
 use crate::compact::CompactSort;
-use crate::mutants::mutate;
 use crate::request::Context;
 use crate::state::{
     Client, CollectionValue, CredentialKind, CutoffSubject, KnownCutoffs, Requirements, Revocable, Validity, View,
@@ -117,7 +116,6 @@ pub(in crate::oauth) fn limit_to_server_scopes(
     records: &[McpServerRecord],
     scope: String,
 ) -> Option<String> {
-    mutate!(FixedMcpClientKeepsScope, { return Some(scope) });
     if audience.is_empty() || !view.has_mcp_servers() {
         return Some(scope);
     }

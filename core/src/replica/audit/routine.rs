@@ -6,7 +6,6 @@
 
 use super::fields::is_account_revocation;
 use crate::config::Registration;
-use crate::mutants::mutate;
 use crate::state::{
     CellId, Collection, CollectionValue, Consent, Exposure, ImportedPassword, ImportedSecret, SubjectSalt,
     UpstreamIdentity, View, status,
@@ -60,11 +59,10 @@ pub(super) fn is_routine(state: &View, entry: &AuditEntry, cells: &[CellId]) -> 
         "end_session" => entry.subject.is_empty() && entry.details.is_empty(),
         "register" | "manage_registration" => !matches!(state.config.registration, Registration::Token),
         action => {
-            let is_routine = ROUTINE_ACTIONS.contains(&action)
+            ROUTINE_ACTIONS.contains(&action)
                 && cells
                     .iter()
-                    .all(|cell| ROUTINE_COLLECTIONS.contains(&cell.collection) && !is_account_revocation(cell));
-            mutate!(SyncedUserAuditedLocally, is_routine, { is_routine || entry.actor.starts_with("anonymous") })
+                    .all(|cell| ROUTINE_COLLECTIONS.contains(&cell.collection) && !is_account_revocation(cell))
         }
     }
 }

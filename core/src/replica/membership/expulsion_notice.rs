@@ -9,7 +9,6 @@ use crate::config::MAX_ARRIVALS_PER_FRAME;
 use crate::crdt::NodeId;
 use crate::crypto::KemPublicKey;
 use crate::envelope::Purpose;
-use crate::mutants::mutate;
 use crate::replica::{CallId, Destination, Effect, Endpoint, Replica};
 use crate::state::{EntryKind, PinnedPeer, StatementKind};
 use crate::wire::message::{self, Message, Nonce, WireEntry};
@@ -25,7 +24,6 @@ impl Replica {
     /// membership only because the member that invited them was expelled are notified when they ask, since another
     /// member may already have vouched for them again. A node that is no member itself notifies nobody.
     pub(in crate::replica) fn notify_expelled(&mut self, ExpelledPeer { peer, destination: to }: ExpelledPeer) {
-        mutate!(LastWordUnsaid, { return });
         if !self.journal.durable().roster.is_removed(to.node) || !self.speaks() {
             return;
         }
@@ -52,7 +50,7 @@ impl Replica {
             return false;
         }
         let frame = self.expulsion_notice(record.node, &record.kem_key, Purpose::SyncReply, Some(packet.nonce));
-        let Some(frame) = mutate!(LastWordUnsaid, frame, { None }) else { return false };
+        let Some(frame) = frame else { return false };
         self.members.record_notified(record.node, now);
         self.out.push(Effect::Reply { call, outcome: Ok(frame) });
         true

@@ -20,7 +20,6 @@ use crate::crdt::NodeId;
 use crate::crypto::{KemPublicKey, PublicPoint};
 use crate::envelope::Purpose;
 use crate::fault::Reject;
-use crate::mutants::mutate;
 use crate::replica::readiness::parts::Gap;
 use crate::replica::replication::parts::{DeferredEffect, RejectedFrame};
 use crate::replica::{CallId, Destination, Effect, Endpoint, Fact, Replica};
@@ -60,7 +59,6 @@ impl Replica {
     }
 
     fn send_presentation(&mut self, to: Destination, kem_key: &KemPublicKey) {
-        mutate!(MemberNeverPresents, { return });
         let (view, own) = (self.journal.durable(), self.keys.node());
         let Some(record) = view.nodes.get(&own).filter(|_| view.roster.is_member(own)).cloned() else { return };
         // Other statements follow as far as they fit: the receiver may know of a departure that breaks the shortest chain.

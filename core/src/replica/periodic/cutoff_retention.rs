@@ -8,7 +8,6 @@ use std::time::Duration;
 use crate::config::CUTOFF_TTL;
 use crate::crdt::{Entry, Hlc, NodeId};
 use crate::gossip::Peer;
-use crate::mutants::{Mutant, mutate, trigger};
 use crate::replica::Replica;
 use crate::state::{CutoffVector, EntryId, EntryKind, EntryValue, FIRST_FACTOR_AUTHOR};
 use crate::time::Wall;
@@ -31,7 +30,7 @@ impl Replica {
     pub(in crate::replica) fn renew_unreplicated_cutoffs(&mut self) {
         let (view, now) = (self.journal.head(), self.clock.wall());
         let oldest = view.pinned.keys().filter_map(|node| Some(view.nodes.get(node)?.signed)).min();
-        let Some(oldest) = mutate!(CutoffExpiresDuringPartition, oldest, { None }) else { return };
+        let Some(oldest) = oldest else { return };
         let since = oldest.before(self.max_drift() * 2);
         self.extend_cutoffs(|cutoff, expiry| {
             // Peers may have purged an expired cutoff, and have issued credentials that do not list it.
@@ -58,7 +57,7 @@ impl Replica {
         let needed = last_issue.map(|at| at.min(now).after(CUTOFF_TTL));
         // Purging waits for the same margin.
         let is_late = |needed: &Wall| *needed > expiry.after(self.max_drift() * 2);
-        needed.filter(|needed| trigger(Mutant::CutoffExpiresDuringPartition, is_late(needed))).unwrap_or(expiry)
+        needed.filter(is_late).unwrap_or(expiry)
     }
 
     /// Purges the expired cutoffs that a peer has purged, before its changes are merged. The credentials that were issued

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::config::RECORD_RENEWAL;
 use crate::crdt::{Hlc, ReplicaId, VersionVector};
 use crate::crypto::JwsAlgorithm;
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::{Mutant, trigger};
 use crate::replica::replication::parts::DeferredEffect;
 use crate::replica::{Fact, Replica};
 use crate::time::Wall;
@@ -154,7 +154,6 @@ impl Replica {
     /// The ops that this replica and all of its peers are known to have, or `None` while some peer has never sent its
     /// vector.
     pub(in crate::replica) fn stable_vector(&self) -> Option<VersionVector> {
-        mutate!(TombstonesDroppedEarly, { return Some(self.journal.head().cells.vector().clone()) });
         let mut vector = self.journal.head().cells.vector().clone();
         for peer in self.gossip.peers.values() {
             vector.meet(peer.vector()?);

@@ -13,7 +13,6 @@ use super::parts::{Gap, is_confirmed_by_majority};
 use crate::config::FRAME_WINDOW;
 use crate::crdt::Epoch;
 use crate::gossip::Peer;
-use crate::mutants::mutate;
 use crate::replica::Replica;
 use crate::replica::replication::parts::MAX_ENTRY_AHEAD;
 use crate::replica::startup::boot::fresh_incarnation;
@@ -138,7 +137,6 @@ impl Replica {
     fn correct_boot_time(&mut self) {
         let booted = self.clock.wall().before(self.clock.tick().since(self.clock.started_at()));
         let head = self.journal.head();
-        mutate!(BootTimeUncorrected, { return });
         if booted.after(head.config.gossip.max_clock_drift) >= head.booted {
             return;
         }

@@ -6,7 +6,6 @@ use crate::crdt::{Incarnation, NodeId};
 use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
 use crate::gossip::{AbortedTransfer, IncomingMessage, LocalState, Peer, PeerDigests, SentSummary};
-use crate::mutants::{Mutant, enforce};
 use crate::replica::readiness::parts::{RoundFailure, WaitEvent};
 use crate::replica::{CallId, Destination, Effect, Endpoint, ExchangeId, Fact, Replica};
 use crate::time::{Tick, Wall};
@@ -387,7 +386,7 @@ impl Replica {
             let peer = replica.gossip.peers.get_mut(&node)?;
             let reply = peer.compare_message(local, comparison);
             peer.urgent |= peer.needs_another_round(&flight, local.view, local.record_digest, eager);
-            let is_complete = enforce(Mutant::PartCountsAsAnswer, peer.has_sent_all(local.view));
+            let is_complete = peer.has_sent_all(local.view);
             replica.record_reply_for_catch_up(node, exchange, reply);
             Some(is_complete)
         });

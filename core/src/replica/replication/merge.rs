@@ -14,7 +14,7 @@ use crate::crdt::{Delta, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{PublicPoint, Signature};
 use crate::fault::Reject;
 use crate::gossip::{Peer, ReceivedDelta};
-use crate::mutants::{self, Mutant, mutate};
+use crate::mutants::mutate;
 use crate::replica::{Fact, Replica};
 use crate::request::{Change, Revocation};
 use crate::state::{CellId, EntryId, NodeRecord, Value, View};
@@ -183,9 +183,7 @@ impl Replica {
         // A timestamp from too far in the future must not advance this node's hybrid clock.
         let latest = ops.map(|op| op.hlc).filter(|hlc| hlc.wall() <= until).max();
         let (full, sender) = (delta.full, delta.vector.clone());
-        let part = mutate!(PartsAsTheyCome, false, { self.gossip.peers.get(&from).is_some_and(Peer::is_staging) });
-        let merge = || self.journal.merge(delta);
-        let changes = mutants::beside(Mutant::VectorHeldBack, part, merge)?;
+        let changes = self.journal.merge(delta)?;
         if let Some(latest) = latest {
             // Later local writes must be ordered after the merged ones, even if this node's wall clock is slower.
             self.clock.observe(latest);

@@ -64,7 +64,7 @@ impl Replica {
 
     /// Returns true if a peer has announced changes that are missing here, and may still send them.
     pub(in crate::replica) fn awaits_changes_of(&self, node: NodeId) -> bool {
-        let peer = mutate!(PartCountsAsAnswer, self.gossip.peers.get(&node), { None });
+        let peer = self.gossip.peers.get(&node);
         peer.is_some_and(|peer| peer.has_pending_changes(self.journal.durable(), self.clock.tick()))
     }
 

@@ -10,7 +10,6 @@ use crate::config::CLAIM_TIMEOUT;
 use crate::crdt::NodeId;
 use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
-use crate::mutants::mutate;
 use crate::replica::replication::parts::{Freshness, OpenedFrame, RejectedFrame};
 use crate::replica::{CallId, Effect, Endpoint, ExchangeId, Replica};
 use crate::request::{ArbiterReply, ArbiterRequest, Receipt, Unavailable, WorkResult};
@@ -27,7 +26,7 @@ impl Replica {
         let reply = match request {
             ArbiterRequest::Choose { user, ttl } => self.choose_arbiter(user, ttl),
             ArbiterRequest::Claim { arbiter, claim } if NodeId(arbiter) == self.keys.node() => {
-                let status = mutate!(IssuerSkipsClaim, self.open_codes.claim(&claim, now), { ClaimStatus::Granted });
+                let status = self.open_codes.claim(&claim, now);
                 Some(ArbiterReply::Claimed(status))
             }
             // The table of waiting requests is bounded, so this request fails as busy.

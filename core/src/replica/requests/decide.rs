@@ -10,7 +10,6 @@ use crate::delivery::CommitProgress;
 use crate::login::CredentialNotice;
 use crate::login::exposure::{CredentialChannel, prune_accepted_groups};
 use crate::login::provisioned::follow_group_mappings;
-use crate::mutants::mutate;
 use crate::oauth::record_lost_access;
 use crate::replica::audit::AuditDraft;
 use crate::replica::replication::parts::{ChangeScope, Continuation, DeferredEffect};
@@ -293,11 +292,8 @@ impl Replica {
         if let Some(draft) = draft {
             self.audit_change(pending, &basis, draft);
         }
-        let is_read = !basis.has_changes();
         let deferred = DeferredEffect::Answer { call, answer: Continuation::Answer(answer), concern, basis };
-        mutate!(ReadsDoNotWait, self.journal.defer(deferred), {
-            if is_read { self.release_effect(deferred) } else { self.journal.defer(deferred) }
-        })
+        self.journal.defer(deferred)
     }
 
     /// Adds an audit entry for a caller's change, and logs the change once it is durable.

@@ -343,7 +343,7 @@ impl View {
 
     /// All rules of an app: more than one if they were set at the same time. `None` stands for one that this build cannot read.
     pub fn app_rules(&self, client: &str) -> Vec<Option<&AppRule>> {
-        let cell = mutate!(AppRuleUnread, self.cell(AppRule::COLLECTION, client), { None });
+        let cell = self.cell(AppRule::COLLECTION, client);
         let siblings = cell.into_iter().flat_map(Cell::siblings);
         // The bytes are compared because the decoder skips unknown fields, and such a field may be a restriction.
         let round_trips = |rule: &&AppRule, raw: &[u8]| codec::to_cbor(*rule) == raw;

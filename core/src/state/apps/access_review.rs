@@ -5,7 +5,6 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use crate::compact::CollectTree;
-use crate::mutants::mutate;
 use crate::state::{ApiToken, AppProtocol, Client, DenialReason, Permission, Profile, Sub, TokenRole, View};
 
 /// Why a user can use an app.
@@ -62,7 +61,7 @@ impl View {
             Ok(()) => false,
             // This is only the first reason. A concurrent rule may exclude the user in any case.
             Err(DenialReason::NoSecondFactor) if self.is_assigned(user, sub, client, &self.app_rules(client)) => true,
-            Err(_) => mutate!(AccessReviewIgnoresRule, return None, { false }),
+            Err(_) => return None,
         };
         let (_, profile) = self.peek_enabled_user(user)?;
         let named = self.app_rules(client).into_iter().flatten().flat_map(|rule| rule.groups.iter().flatten());

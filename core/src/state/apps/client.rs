@@ -9,7 +9,6 @@ pub use self::fields::Client;
 pub(in crate::state) use self::table::Bundle;
 pub(crate) use self::table::{AppField, Protocols, SetBy};
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::text::is_loopback_or_private_scheme;
 use crate::state::{ClientAuthMethod, Collection, CollectionValue, status};
 
@@ -68,8 +67,7 @@ impl Client {
 
     /// Returns true if the client may learn from its claims that a user is in this group.
     pub fn may_see_group(&self, group: &str) -> bool {
-        let visible = mutate!(GroupsUnfiltered, self.token_groups.as_ref(), { None });
-        let Some(visible) = visible else { return true };
+        let Some(visible) = self.token_groups.as_ref() else { return true };
         visible.iter().any(|name| match name.strip_suffix('*') {
             Some(prefix) => group.starts_with(prefix),
             None => group == name,

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use minicbor::{Decode, Encode};
 
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::text::{MAX_URI_BYTES, check_text, check_text_list};
 use crate::state::{
     Collection, CollectionValue, CredentialKind, CutoffSubject, KnownCutoffs, KnownWrites, Requirements, Revocable,
@@ -113,7 +112,7 @@ impl Revocable for (&str, &str, &Consent) {
         }
         require.no_new_cutoffs(&CutoffSubject::of_access(user, client), &KnownCutoffs::from_text(&consent.known))?;
         // The app's mark records its deletion. Timestamps would reject a consent from a node with a slower clock.
-        match mutate!(ConsentComparesClocks, consent.marks.as_ref(), { None }) {
+        match consent.marks.as_ref() {
             Some(_) => Ok(()),
             None => require.app_older_than(client, consent.given),
         }

@@ -7,7 +7,6 @@
 use std::borrow::Cow;
 
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::text::{check_https_url, check_redirect_uri, check_text_list};
 use crate::state::{Client, SectionName, SectionSettings, View};
 use crate::uri::{self, UriComponents};
@@ -98,7 +97,7 @@ impl View {
 
     /// The issuer in an app's access tokens.
     pub(crate) fn access_token_issuer(&self, client: &Client) -> String {
-        mutate!(RealmIssuerIgnored, self.issuer_for(client).into_owned(), { self.config.issuer.clone() })
+        self.issuer_for(client).into_owned()
     }
 }
 

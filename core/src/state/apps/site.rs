@@ -11,7 +11,6 @@ use unicode_normalization::UnicodeNormalization;
 
 use crate::config::MAX_APP_ORIGINS;
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::text::exceeds_limit;
 use crate::state::{AppProtocol, Client, Collection, CollectionValue, View};
 use crate::uri::UriComponents;
@@ -207,9 +206,7 @@ impl View {
             Some(if owners.next().is_some() { Err(SiteLookupError::Contested) } else { Ok(first) })
         };
         let by_wildcard = || owner(&site.covering_wildcard()?).filter(|_| !self.is_issuer_origin(site));
-        let found = mutate!(WildcardBeatsExactOrigin, owner(site.as_str()).or_else(by_wildcard), {
-            by_wildcard().or_else(|| owner(site.as_str()))
-        });
+        let found = owner(site.as_str()).or_else(by_wildcard);
         found.unwrap_or(Err(SiteLookupError::Unregistered))
     }
 

@@ -71,9 +71,7 @@ impl View {
         match reason {
             "starting" | "no_signing_key" | "no_wrapping_key" => (true, Some(WriteKind::Ordinary)),
             "catching_up" | "not_a_member" => (false, Some(WriteKind::Ordinary)),
-            "unconfirmed" => {
-                (false, Some(mutate!(UnconfirmedNodeWrites, WriteKind::Restriction, { WriteKind::Ordinary })))
-            }
+            "unconfirmed" => (false, Some(WriteKind::Restriction)),
             "long_absence" => (false, Some(WriteKind::Restriction)),
             // Only peers can confirm a clock, so it must be possible to introduce them.
             "clock_jumped" | "clock_behind" => (true, Some(WriteKind::Recovery)),

@@ -272,7 +272,7 @@ impl Roster {
             };
             by_author.entry(statement.author(&key)).or_default().push((id.id, statement));
         }
-        let mut authors = mutate!(StrangersInvite, vec![None], { by_author.keys().copied().collect() });
+        let mut authors = vec![None];
         let mut statements = BTreeMap::new();
         // The walk starts at the cluster key, so no signature of an author who was never admitted is verified.
         while let Some(author) = authors.pop() {
@@ -525,9 +525,6 @@ fn find_duplicate_invitees(
 /// returns true.
 fn reachable_nodes(admitted_by: &AdmissionGraph, is_excluded: impl Fn(NodeId) -> bool) -> BTreeSet<NodeId> {
     let (mut found, mut authors) = (BTreeSet::new(), vec![None]);
-    mutate!(StrangersInvite, {
-        authors.extend(admitted_by.keys().copied());
-    });
     while let Some(author) = authors.pop() {
         for node in admitted_by.get(&author).into_iter().flatten().filter(|node| !is_excluded(**node)) {
             if found.insert(*node) {

@@ -12,7 +12,6 @@ use minicbor::{Decode, Encode};
 
 use crate::crdt::{Cell, Dot};
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::text::{check_name, check_text};
 use crate::state::{
     CellId, Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject, CutoffVector,
@@ -205,21 +204,11 @@ pub(crate) struct StoredToken<'a> {
     id: &'a str,
     latest: &'a ApiToken,
     versions: Vec<&'a ApiToken>,
-    /// True only with a mutant.
-    ignores_revocation: bool,
 }
 
 impl<'a> StoredToken<'a> {
     pub fn find(view: &'a View, id: &'a str) -> Option<StoredToken<'a>> {
-        let ignores_revocation = mutate!(TransferRevivesApiToken, false, {
-            view.written(ApiToken::COLLECTION, id) > view.written(status::API_TOKENS, id)
-        });
-        Some(StoredToken {
-            id,
-            latest: view.get(id)?,
-            versions: view.token_versions(id).collect(),
-            ignores_revocation,
-        })
+        Some(StoredToken { id, latest: view.get(id)?, versions: view.token_versions(id).collect() })
     }
 }
 
@@ -227,9 +216,7 @@ impl Revocable for StoredToken<'_> {
     const KIND: CredentialKind = CredentialKind::ApiToken;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        if !self.ignores_revocation {
-            require.unchanged_mark(RevocationMark::ApiToken(self.id), &KnownWrites::default())?;
-        }
+        require.unchanged_mark(RevocationMark::ApiToken(self.id), &KnownWrites::default())?;
         require.unchanged_mark(RevocationMark::Cluster, &self.latest.resets)?;
         require.no_new_cutoffs(&[CutoffSubject::Everybody], &KnownCutoffs::from_text(&self.latest.cutoffs))?;
         // Concurrent transfers leave several versions, and disabling an owner of any of them must revoke the token.

@@ -10,7 +10,6 @@ use std::cmp::Reverse;
 
 use crate::compact::CompactSort;
 use crate::crdt::{NodeId, ReplicaId};
-use crate::mutants::mutate;
 use crate::state::{CutoffSubject, CutoffVector, FIRST_FACTOR_AUTHOR, RevocationMark, View};
 
 /// Only the latest cutoffs without a mark are recorded, which limits the size of cookies.
@@ -36,7 +35,7 @@ fn mark_for_subject(subject: CutoffSubject<'_>) -> Option<RevocationMark<'_>> {
 impl View {
     /// Adds a name for each of the subject's cutoffs whose mark may still arrive.
     pub(super) fn with_awaited_marks(&self, subject: CutoffSubject<'_>, mut names: CutoffVector) -> CutoffVector {
-        let Some(mark) = mutate!(EarlyCutoffMisses, mark_for_subject(subject), { None }) else { return names };
+        let Some(mark) = mark_for_subject(subject) else { return names };
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
         // This node writes its own cutoffs and marks together, so neither can arrive early.
         let is_awaited =

@@ -6,7 +6,6 @@ use minicbor::{Decode, Encode};
 
 use crate::crdt::ReplicaId;
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::{Collection, CollectionValue, CutoffVector, RecoveryCodes, Sub, View};
 
 /// All resets of one user's factors. The id of the cell is the login name. Concurrent values are joined.
@@ -111,7 +110,6 @@ impl View {
     /// Whether a factor was written with knowledge of all resets. A factor from an older build records none, and stays
     /// valid until it is removed: ignoring it would let the password alone sign the user in.
     pub(in crate::state) fn postdates_all_resets(&self, user: &str, sub: Sub, known: Option<&ResetCounts>) -> bool {
-        mutate!(FactorOutlivesReset, { return true });
         known.is_none_or(|known| known.to_vector().0.covers(&self.reset_vector(user, sub).0))
     }
 

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use super::rules::{ConflictPolicy, Merger};
 use crate::compact::CollectTree;
-use crate::mutants::mutate;
 use crate::state::claim_mapping::ClaimMappings;
 use crate::state::{ClaimMapping, ClaimSource, ClaimTarget, Claims, Client};
 
@@ -25,7 +24,6 @@ pub(super) fn merge_mappings(
     let hides = |it: &ClaimMapping| it.source == ClaimSource::Omit || hides_defaults && it.claim.is_some();
     for name in ours.keys().chain(theirs.keys()).cloned().collect_tree::<BTreeSet<_>>() {
         let (mut own, other) = (ours.remove(&name), theirs.get(&name).cloned());
-        let any = mutate!(RemovedMappingReturns, None, { own.clone().or(other.clone()) });
         if merger.merge_unless_conflict("claim_mappings", Some(&name), &mut own, &other) {
             own = match (own, other, merger.conflict_policy) {
                 (Some(own), Some(other), policy) => intersect_mappings(&own, &other).or_else(|| match policy {
@@ -44,7 +42,7 @@ pub(super) fn merge_mappings(
                 (None, other, ConflictPolicy::Ours) => other.filter(hides).map(to_omit_mapping),
             };
         }
-        ours.extend(own.or(any).map(|mapping| (name, mapping)));
+        ours.extend(own.map(|mapping| (name, mapping)));
     }
 }
 

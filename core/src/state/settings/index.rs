@@ -8,7 +8,6 @@ use imbl::OrdMap;
 use crate::compact::CollectTree;
 use crate::config::Upstream;
 use crate::crdt::{Cell, Dot, DottedStore, VersionVector};
-use crate::mutants::mutate;
 use crate::state::{
     CellId, CollectionValue, MergedSection, SectionName, SiteLogo, StoredSection, UpstreamIdentity, Value, View,
 };
@@ -89,7 +88,6 @@ impl View {
     }
 
     pub(crate) fn site_image(&self, id: &str) -> Option<&SiteLogo> {
-        let id = mutate!(DarkLogoIgnored, id, { if id == SiteLogo::DARK_ID { SiteLogo::ID } else { id } });
         self.section(&SectionName::Pages).and_then(|_| self.get(id))
     }
 
@@ -164,7 +162,6 @@ impl View {
         changed: &[CellId],
     ) -> BTreeSet<&str> {
         let mut users = BTreeSet::new();
-        mutate!(RemovedProviderKeepsSessions, { return users });
         for removal in self.settings.removals.values() {
             // The removal is new here: its sender could not have acted on the links that it lacks.
             if removal.dots.iter().any(|dot| !before.knows(*dot)) {

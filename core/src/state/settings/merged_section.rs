@@ -8,7 +8,6 @@ use zeroize::Zeroizing;
 use crate::compact::CollectTree;
 use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use crate::crdt::{Cell, Sibling, latest};
-use crate::mutants::{Mutant, mutate, trigger};
 use crate::state::merge::merge_section;
 use crate::state::{PreviousSigningSecret, SectionName, SectionSettings, SettingValue, StoredSection, Value};
 use crate::time::Wall;
@@ -55,9 +54,6 @@ impl MergedSection {
         let read =
             |Sibling { dot, hlc, value }| Some(Sibling { dot, hlc, value: Value::read::<StoredSection>(value)? });
         let mut all: Vec<Sibling<&StoredSection>> = cell.siblings().map(read).collect::<Option<_>>()?;
-        mutate!(ProviderOutlivesRemoval, {
-            all.retain(|sibling| !sibling.value.is_removed);
-        });
         // A removal wins over concurrent edits, so that an edit cannot revive a removed provider.
         if all.iter().any(|sibling| sibling.value.is_removed) {
             return None;
@@ -66,13 +62,13 @@ impl MergedSection {
         all.retain(|sibling| sibling.value.removals == removals);
         // The result is kept until the cell changes, so it must not depend on this node's clock.
         let versions = Vec::from_iter(all.iter().map(|sibling| sibling.value));
-        let merge = mutate!(LaxerSettingWins, merge_section(cell, removals), { None });
+        let merge = merge_section(cell, removals);
         let merged = merge.as_ref().and_then(|merge| Some((merge, merge.value.as_ref()?.read::<StoredSection>()?)));
         let winner = merged.map_or(latest(all.iter().copied(), Wall(u64::MAX))?.value, |(_, value)| value);
         let (mut settings, mut is_suspended) =
             (winner.settings.clone(), merged.is_some_and(|(merge, _)| merge.is_suspended));
         // Without edit histories the fields cannot be merged, so only what every version permits remains.
-        if trigger(Mutant::LaxerSettingWins, merged.is_none() && name.is_user_source()) {
+        if merged.is_none() && name.is_user_source() {
             for other in &versions {
                 is_suspended |= !settings.intersect_permissions(&other.settings);
             }

@@ -9,9 +9,8 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 
 use crate::config::{Policies, TwoFactorScope};
-use crate::crdt::{Cell, latest};
+use crate::crdt::Cell;
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::text::check_name;
 use crate::state::{Collection, CollectionValue, ConflictRule, Membership, ResetCounts, Sub, View};
 use crate::time::Wall;
@@ -178,10 +177,7 @@ impl View {
         let (collection, id) = (ClusterPolicies::COLLECTION, ClusterPolicies::ID);
         let siblings = self.cell(collection, id).into_iter().flat_map(Cell::siblings);
         let merged = self.merged_value(collection, id);
-        let only = mutate!(LaterPolicyWins, merged, {
-            self.cell(collection, id).and_then(|cell| latest(cell.siblings(), self.latest_stamp())).map(|it| it.value)
-        });
-        let values = siblings.filter(move |_| only.is_none()).map(|sibling| sibling.value).chain(only);
+        let values = siblings.filter(move |_| merged.is_none()).map(|sibling| sibling.value).chain(merged);
         // An unreadable policy may be stricter than the known ones, so it is not ignored.
         values.map(|value| value.read().unwrap_or(&*UNREADABLE_FALLBACK))
     }

@@ -10,7 +10,6 @@ use minicbor::{Decode, Encode};
 
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::text::check_scope_token;
 use crate::state::{Collection, CollectionValue, GeneralSection, PreviousSigningSecret, WebhookOptions};
 use crate::time::Wall;
@@ -284,7 +283,7 @@ impl SectionSettings {
                 ) => false,
             };
             let binding = section.secret_binding(key);
-            match mutate!(SecretFollowsServer, self.first_difference(stored, binding), { None }) {
+            match self.first_difference(stored, binding) {
                 _ if !is_used => {}
                 None => kept.push((key.clone(), secret.clone())),
                 // Otherwise, pointing the settings at another server would disclose the write-only secret to it.

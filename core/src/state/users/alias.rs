@@ -8,7 +8,6 @@ use minicbor::{Decode, Encode};
 
 use crate::crdt::Cell;
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::name::normalize_name;
 use crate::state::text::check_name;
 use crate::state::{CellId, Client, Collection, CollectionValue, Group, Sub, UserRange, View};
@@ -222,7 +221,6 @@ impl View {
     }
 
     fn is_key_of_another(&self, namespace: Namespace, name: &str, owner: &str) -> bool {
-        mutate!(AliasBeatsKey, { return false });
         match namespace {
             Namespace::Users => self.user_with_same_key(name).is_some_and(|key| *key != *owner),
             Namespace::Groups => {

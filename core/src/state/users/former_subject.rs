@@ -20,7 +20,6 @@ use crate::compact::CollectTree;
 use crate::config::{MAX_ID_BYTES, MAX_VALUE_BYTES};
 use crate::crdt::{Cell, DottedStore, latest};
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::text::{MAX_NAME_BYTES, check_text};
 use crate::state::{CellId, Collection, CollectionValue, Sub, Value, View};
 
@@ -168,7 +167,6 @@ impl SubjectIndex {
 impl View {
     /// The former subjects of the user who has or had this login name and [`Sub`].
     pub fn former_subjects(&self, user: &str, sub: Sub) -> Option<&FormerSubjects> {
-        mutate!(FormerSubjectIgnored, { return None });
         latest(self.all_of_person::<FormerSubjects>(sub, user), self.latest_stamp())?.value.read()
     }
 

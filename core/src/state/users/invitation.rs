@@ -14,7 +14,6 @@ use sha2::{Digest, Sha256};
 use crate::compact::{CollectTree, CompactSort};
 use crate::config::{MAX_INVITATION_GROUPS, MAX_INVITATION_USES};
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::text::{check_name, check_text};
 use crate::state::{
     Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject, CutoffVector, Group,
@@ -140,10 +139,8 @@ impl UserInvitation {
 
 impl InvitationUse {
     /// The ID of the cell that records this user's use of an invitation.
-    pub(crate) fn id(state: &View, invitation: &str, sub: Sub) -> String {
-        mutate!(InvitationUsesLostInMerge, format!("{invitation}/{sub}"), {
-            format!("{invitation}/{}", state.invitation_use_ids(invitation).count())
-        })
+    pub(crate) fn id(invitation: &str, sub: Sub) -> String {
+        format!("{invitation}/{sub}")
     }
 }
 

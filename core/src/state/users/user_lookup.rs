@@ -16,7 +16,6 @@ use minicbor::Decoder;
 use super::former_subject::SubjectIndex;
 use super::member_index::MemberIndex;
 use crate::crdt::{Cell, CompactMap, DottedStore};
-use crate::mutants::mutate;
 use crate::state::apps::name_id::NameIdIndex;
 use crate::state::name::{display_form, is_normalized_ascii, looks_like_email, normalize_name};
 use crate::state::{CellId, CollectionValue, Namespace, Profile, User, Value, View};
@@ -125,7 +124,6 @@ impl View {
     /// only by their exact name.
     pub(crate) fn find_by_username(&self, typed: &str) -> Option<Arc<str>> {
         let by_alias = || self.find_by_alias(Namespace::Users, typed).map(Arc::from);
-        mutate!(AliasBeatsKey, { return by_alias().or_else(|| self.find_by_original_name(typed)) });
         // An original login name wins, so that an alias cannot capture another user's sign-ins.
         self.find_by_original_name(typed).or_else(by_alias)
     }

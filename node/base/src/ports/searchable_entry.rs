@@ -5,7 +5,6 @@ use std::borrow::Cow;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
-use symbolon_core::mutants::mutate;
 use symbolon_core::wire::audit::FieldChange;
 use symbolon_core::wire::audit_subject::{StoredSubject, SubjectParts, split_user_record};
 use symbolon_core::wire::audit_users::subject_user;
@@ -236,7 +235,7 @@ impl SearchableEntry<'_> {
 
     /// Whether the entry is by or about one of these users.
     pub(crate) fn involves(&self, wanted: &[String], accounts: &[(String, String)]) -> bool {
-        let users = mutate!(AuditSearchReadsOnlySubject, self.users(), { vec![&*self.subject] });
+        let users = self.users();
         wanted.iter().any(|user| users.contains(&user.as_str()) && self.matches_account(user, accounts))
     }
 

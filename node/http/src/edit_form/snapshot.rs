@@ -4,7 +4,6 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-use symbolon_core::mutants::mutate;
 use symbolon_core::state::{Client, View};
 
 use super::{FormBaseline, conflict_messages};
@@ -83,7 +82,7 @@ impl FieldKind {
 impl ShownValues {
     /// `None` for a form without the hidden input, all of whose fields count as edited.
     pub fn from_form(form: &FormFields) -> Result<Option<ShownValues>, ApiError> {
-        let Some(text) = mutate!(StaleFormOverwrites, form.get(BASELINE_FIELD), { None }) else {
+        let Some(text) = form.get(BASELINE_FIELD) else {
             return Ok(None);
         };
         match URL_SAFE_NO_PAD.decode(text) {

@@ -20,7 +20,6 @@ use symbolon_core::login::{
     NewPasskeyByLink, OpenLinkSession, OpenSession, ReadLink, ReadLinkOwner, ReissueSession, Session,
     SetPasswordByLink,
 };
-use symbolon_core::mutants::mutate;
 use symbolon_core::request::{Actor, Question};
 use zeroize::Zeroizing;
 
@@ -113,7 +112,7 @@ impl<'a> LinkUser<'a> {
         let id = form.and_then(|form| form.get(LINK_FIELD));
         // A form that names no link may belong to any open link.
         let is_ambiguous = form.is_some() && id.is_none() && links.has_earlier_links();
-        let link = links.find(mutate!(LinkFormUsesLatestLink, id, { None }));
+        let link = links.find(id);
         let Some(link) = link.filter(|_| !is_ambiguous) else {
             return Err(problem_page(
                 app,

@@ -13,7 +13,6 @@ use hyper::http::request::Parts;
 use serde::de::{DeserializeOwned, Error as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use symbolon_core::fault::Message;
-use symbolon_core::mutants::mutate;
 use symbolon_core::request::{RequiredAcks, WriteConcern};
 use zeroize::Zeroizing;
 
@@ -429,9 +428,7 @@ impl WaitParams {
     /// Defaults to a brief wait for reachable peers, for changes that revoke access.
     pub fn or_brief_wait(self) -> WaitParams {
         match self.wait {
-            Some(_) => mutate!(WaitTimeoutIgnored, self, {
-                WaitParams { timeout_ms: Some(BRIEF_REPLICATION_WAIT.as_millis() as u64), ..self }
-            }),
+            Some(_) => self,
             None => WaitParams {
                 wait: Some(RequiredAcks::Reachable),
                 timeout_ms: self.timeout_ms.or(Some(BRIEF_REPLICATION_WAIT.as_millis() as u64)),

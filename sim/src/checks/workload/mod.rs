@@ -55,7 +55,7 @@ pub(crate) static EDITS: Invariant = Invariant {
 pub(crate) static REQUESTS: Invariant = Invariant {
     name: "requests",
     statement: "A node that is missing changes accepts and creates no credential; any 503 has a documented cause.",
-    evidence: Evidence::Mutant("site-check-while-stale"),
+    evidence: Evidence::Mutant("answers-behind"),
     observer: None,
     only_in: None,
 };

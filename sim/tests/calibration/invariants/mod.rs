@@ -10,6 +10,7 @@ mod states;
 
 use std::collections::BTreeSet;
 
+use symbolon_sim::active_mutant::ActiveMutant;
 use symbolon_sim::checks::{Evidence, INVARIANTS};
 use symbolon_sim::mutants::CATALOGUE;
 use symbolon_sim::plan::Plan;
@@ -89,6 +90,15 @@ fn every_invariant_names_a_mutant_or_has_a_case() {
             Evidence::Calibration => CASES.iter().any(|case| case.invariant == invariant.name),
         };
         assert!(is_shown, "the evidence for `{}` does not exist: {:?}", invariant.name, invariant.evidence);
+    }
+}
+
+/// Automatic mutation measures everything else, without hooks in the product.
+#[test]
+fn every_mutant_of_the_product_is_the_evidence_of_an_invariant() {
+    for entry in CATALOGUE.iter().filter(|entry| matches!(entry.planted, ActiveMutant::Core(_))) {
+        let is_evidence = INVARIANTS.iter().any(|invariant| invariant.evidence == Evidence::Mutant(entry.name));
+        assert!(is_evidence, "no invariant names `{}`; delete it", entry.name);
     }
 }
 

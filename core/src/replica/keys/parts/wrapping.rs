@@ -10,7 +10,6 @@ use crate::config::{CUTOFF_TTL, MAX_WRAPPING_KEYS};
 use crate::crdt::NodeId;
 use crate::crypto::Secret32;
 use crate::gossip::{ExchangeId, Peer};
-use crate::mutants::mutate;
 use crate::state::{View, WrappingKey, WrappingKeyId};
 use crate::time::{Tick, Wall};
 
@@ -173,8 +172,7 @@ impl WrappingState {
     /// longer than sessions and refresh tokens last.
     pub(crate) fn take_expired_keys(&mut self, view: &View, now: Wall) -> Vec<WrappingKeyId> {
         let config = &view.config;
-        let refresh_ttl = mutate!(WrappingKeyRetiredEarly, CUTOFF_TTL, { Duration::ZERO });
-        let slack = config.tokens.session_ttl.max(refresh_ttl) + config.gossip.max_clock_drift * 2;
+        let slack = config.tokens.session_ttl.max(CUTOFF_TTL) + config.gossip.max_clock_drift * 2;
         // A newer key counts only if this node has it. If all nodes that had it are lost, nothing is encrypted with it.
         let is_mature =
             |(created, id): &(Wall, WrappingKeyId)| created.after(slack) <= now && self.secrets.contains_key(id);

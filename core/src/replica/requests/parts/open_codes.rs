@@ -53,7 +53,7 @@ impl OpenCodes {
     pub(crate) fn claim(&mut self, claim: &CodeClaim, now: Tick) -> ClaimStatus {
         self.remove_expired(now);
         let Some(code) = self.codes.get_mut(&claim.grant.0) else {
-            return mutate!(UnknownCodeGranted, ClaimStatus::Unknown, { ClaimStatus::Granted });
+            return ClaimStatus::Unknown;
         };
         mutate!(RepeatedClaimRejected, {
             if code.redemption.is_some() {

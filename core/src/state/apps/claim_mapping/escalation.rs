@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use super::{ClaimMapping, ClaimSource};
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
-use crate::mutants::mutate;
 use crate::state::attributes::{Attributes, CLIENT_ROLES, GROUP_NAME, GROUP_PATH, REALM_ROLES, SERVICE_GROUPS};
 use crate::state::{Client, View};
 
@@ -89,7 +88,6 @@ impl View {
 
     /// Whether an edit of a user or a group changes an identity claim at some app.
     pub(in crate::state) fn changes_mapped_identity(&self, before: Attributes<'_>, after: Attributes<'_>) -> bool {
-        mutate!(MappedIdentityUnguarded, { return false });
         if before == after {
             return false;
         }

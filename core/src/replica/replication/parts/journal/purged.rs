@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use super::Journal;
 use crate::config::MAX_CLOCK_CORRECTION;
-use crate::mutants::mutate;
 use crate::replica::Table;
 use crate::state::{EntryId, EntryKind, EntryValue};
 use crate::time::Wall;
@@ -38,7 +37,7 @@ impl Journal {
             let entry = before.expiry(&id).zip(before.get(&id).cloned());
             self.purged.entries.extend(entry.map(|entry| (id, entry)));
         }
-        let until = mutate!(PurgeIsFinal, mark.before(MAX_CLOCK_CORRECTION), { mark });
+        let until = mark.before(MAX_CLOCK_CORRECTION);
         self.purged.deleted_until = self.purged.deleted_until.max(until);
         // Unauthenticated devices can request user codes, which revoke nothing.
         let is_over = |id: &EntryId, entry: &mut (Wall, _)| entry.0 <= until || id.kind == EntryKind::USER_CODE;
