@@ -173,11 +173,7 @@ impl symbolon_engine::World for Simulation {
         let plan = crate::generators::with_store_faults(plan, self.world == SimulationMode::Turmoil);
         let plan =
             crate::generators::with_caller_habits(with_revocation(plan), self.world == SimulationMode::Turmoil);
-        Plan {
-            origin: self.origin(),
-            sqlite: self.world == SimulationMode::Turmoil && (plan.has_workload() || seed.count_ones() % 2 == 1),
-            ..plan
-        }
+        Plan { origin: self.origin(), ..plan }
     }
 
     fn adopt(&self, plan: &mut Plan) {

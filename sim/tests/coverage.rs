@@ -23,8 +23,7 @@ const HEALTHY_PLAN: &str = r#"story = "One operation runs on a healthy cluster."
 nodes = 2
 start = "acquainted"
 gossip.heartbeat = "2s"
-cluster-key = true
-sqlite = true"#;
+cluster-key = true"#;
 const SETUP: &str = r#"{ at = "500ms", on = "n1", do = { perform = "populate" } },
 { at = "900ms", on = "n1", do = { perform = "service-token", app = "wiki" } },
 { at = "900ms", on = "n1", do = { perform = "invite-node" } },"#;

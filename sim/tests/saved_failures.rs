@@ -107,11 +107,11 @@ fn printed_plan_of_a_passing_seed_repeats_its_run() {
 #[test]
 fn every_command_warns_about_a_key_that_core_mode_ignores() {
     let dir = tempfile::tempdir().unwrap();
-    std::fs::write(dir.path().join("p.toml"), "story = 's'\nnodes = 1\nsqlite = true").unwrap();
+    std::fs::write(dir.path().join("p.toml"), "story = 's'\nnodes = 1\nreal-cryptography = true").unwrap();
 
     for command in ["replay", "run --world core", "fuzz --seeds 0..1", "search --runs 1 --jobs 1"] {
         let output = simulate(dir.path(), &format!("{command} p.toml"), 0);
-        assert!(output.contains("warning: p.toml: core mode ignores `sqlite`"), "{command}: {output}");
+        assert!(output.contains("warning: p.toml: core mode ignores `real-cryptography`"), "{command}: {output}");
     }
     assert!(!simulate(dir.path(), "replay p.toml --world turmoil", 0).contains("warning"));
 }

@@ -80,9 +80,6 @@ pub struct Plan {
     /// thousands of signatures.
     #[serde(default, skip_serializing_if = "is_default")]
     pub real_cryptography: bool,
-    /// Whether nodes in turmoil mode store their data with the production SQLite code.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub sqlite: bool,
     /// Whether to omit the checks that decode or scan every frame, audit entry and row.
     #[serde(default, skip_serializing_if = "is_default")]
     pub omit_slow_checks: bool,
@@ -196,7 +193,6 @@ impl Plan {
             forgiving: false,
             patterns: false,
             real_cryptography: false,
-            sqlite: false,
             omit_slow_checks: false,
             origin: patterns::PlanOrigin::default(),
             nodes: names::numbered_names(nodes),

@@ -104,7 +104,6 @@ impl symbolon_engine::Plan for Plan {
             |plan| plan.callers.wait_permille = 0,
             |plan| plan.callers.poll_readiness = None,
             |plan| plan.link = LinkSetting::None,
-            |plan| plan.sqlite = false,
             |plan| plan.real_cryptography = false,
             |plan| {
                 let last = plan.steps().filter_map(|step| step.at).max().unwrap_or_default();

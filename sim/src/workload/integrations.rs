@@ -101,9 +101,8 @@ impl Model {
     /// Whether two nodes have had the time to find each other reachable by `at_ms`, and no fault has followed.
     pub(crate) fn is_link_undisturbed(&self, node: usize, peer: usize, at_ms: u64) -> bool {
         let faults = &self.conditions;
-        let is_ready_member = |node: &ModeledNode| {
-            !node.is_leaving && node.view.as_ref().is_some_and(|view| view.readiness.is_ready())
-        };
+        let is_ready_member =
+            |node: &ModeledNode| !node.is_leaving && node.view.as_ref().is_some_and(|view| view.readiness.is_ready());
         faults.can_communicate(node, peer)
             && faults.changed_ms() + self.recovery_ms < at_ms
             && !faults.has_clock_fault_since(at_ms - self.recovery_ms)

@@ -56,6 +56,11 @@ impl Workload {
         Workload(Arc::new(Mutex::new(Model::new(plan, tally))))
     }
 
+    /// Records that the nodes have an audit log, on which operations may rely.
+    pub(crate) fn enable_audit_log(&self) {
+        self.model().has_audit_log = true;
+    }
+
     /// Records that the periodic checks run. Returns false if they already did.
     pub(crate) fn mark_started(&self) -> bool {
         !std::mem::replace(&mut self.model().is_started, true)

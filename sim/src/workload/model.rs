@@ -153,8 +153,9 @@ pub(crate) struct Model {
     /// How many operations have begun, apart from `populate`, and whether that one completed before them.
     pub operations: u64,
     pub is_populated: bool,
-    /// Whether all nodes are ready and have an audit log, on a reliable network.
+    /// Whether all nodes are ready, on a reliable network.
     is_healthy: bool,
+    /// Whether the nodes store their audit entries, which bare replicas do not.
     pub has_audit_log: bool,
     /// Whether there are several nodes, and all are members from the beginning to the end.
     pub has_fixed_peers: bool,
@@ -180,11 +181,10 @@ fn wrapping_key_id(view: &View) -> Option<WrappingKeyId> {
 impl Model {
     pub fn new(plan: &Plan, tally: NamedCounters) -> Model {
         let node = |node| ModeledNode { is_leaving: !plan.is_in_healed_set(node), ..ModeledNode::default() };
-        let (has_audit_log, has_slow_network) = (plan.sqlite, !plan.faults.is_healthy());
+        let has_slow_network = !plan.faults.is_healthy();
         let nodes = Vec::from_iter((0..plan.nodes.len()).map(node));
         Model {
-            is_healthy: has_audit_log && !has_slow_network,
-            has_audit_log,
+            is_healthy: !has_slow_network,
             has_slow_network,
             has_fixed_peers: nodes.len() > 1 && plan.newcomers.is_empty() && nodes.iter().all(|it| !it.is_leaving),
             nodes,
@@ -399,7 +399,11 @@ impl Model {
 
     /// Whether one operation has had a healthy, populated cluster to itself so far.
     pub(crate) fn is_undisturbed(&self) -> bool {
-        self.is_healthy && self.operations == 1 && self.is_populated && self.conditions.changed_ms() < STARTUP_MS
+        self.is_healthy
+            && self.has_audit_log
+            && self.operations == 1
+            && self.is_populated
+            && self.conditions.changed_ms() < STARTUP_MS
     }
 
     pub(crate) fn expected_verdict(&self, credential: &Credential, at: &NodeKnowledge) -> Verdict {

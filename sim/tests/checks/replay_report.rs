@@ -127,7 +127,6 @@ fn a_failing_procedure_names_its_file_request_and_statuses() {
     // The procedure's password is shorter than this policy requires.
     let text = r#"story = "Fails."
         lenient = true
-        sqlite = true
         nodes = 2
         start = "acquainted"
         cluster-key = true

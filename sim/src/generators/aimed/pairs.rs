@@ -140,7 +140,6 @@ fn base_plan(seed: u64, kinds: &[FaultKind], is_turmoil: bool, rng: KeyedRng) ->
         story: format!("Generated from seed {seed}."),
         seed,
         forgiving: true,
-        sqlite: is_turmoil,
         start: InitialMembership::Acquainted,
         cluster_key: true,
         ..Plan::with_nodes(NODES)

@@ -49,7 +49,6 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
 /// The keys that a plan sets, but that only turmoil mode applies.
 pub fn ignored_keys(plan: &Plan) -> Vec<&'static str> {
     let keys = [
-        ("sqlite", plan.sqlite),
         ("real-cryptography", plan.real_cryptography),
         ("link", plan.link != LinkSetting::None),
         ("callers.poll-readiness", plan.callers.poll_readiness.is_some()),

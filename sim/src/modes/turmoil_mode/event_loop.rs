@@ -116,6 +116,7 @@ impl TurmoilWorld {
             (Arc::new(TraceLog::new(recording)), Arc::new(SessionRegistry::new(plan.nodes.clone())));
         let network = Arc::new(NetworkFaults::new(plan, mutant, reseed));
         let (mut sim, mut run) = (build_simulation(plan), RunState::new(plan));
+        run.names.workload.enable_audit_log();
         let host = |index| HostState::new(&run, index, record.clone(), register.clone(), mutant, reseed);
         let mut hosts: Vec<HostState> = (0..plan.nodes.len()).map(host).collect();
         hosts.iter_mut().for_each(|host| host.app_outages = run.app_outages.clone());
