@@ -256,8 +256,14 @@ impl Drop for InFlightRequest<'_> {
         };
         let (now, terms) = (client.now(), std::mem::take(&mut request.rules));
         model.extend_knowledge(at, event, now);
+
+        // A commit that reports an error may be durable all the same, which only the next start reveals.
+        let failed_disk = model.conditions.periods(client.node).disk_failed;
+        let has_commit_failed = matches!(outcome, Err(OperationError::Unavailable(_)))
+            && failed_disk.maybe_active_since(at.began_ms)
+            && !failed_disk.always_active_since(at.began_ms);
         model.events[event].status = match &outcome {
-            Err(OperationError::Unanswered) => {
+            Err(error) if has_commit_failed || matches!(error, OperationError::Unanswered) => {
                 model.events[event].abandoned_ms = Some(now.tick.0);
                 EventStatus::Uncertain
             }

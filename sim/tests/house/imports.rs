@@ -192,8 +192,8 @@ const ENGINE: &str = "sim/engine/";
 /// The only module that uses the simulated network, and that runs the node inside the testbed.
 const TURMOIL_MODE: &str = "sim/src/modes/turmoil_mode";
 
-/// The layers that connect to the ports of a simulated node, and so need the types of the server.
-const AT_PORTS: [&str; 2] = ["sim/src/client/", "sim/src/environment/"];
+/// The code that connects to the ports or fault points of a simulated node, and so needs the types of the server.
+const AT_PORTS: [&str; 3] = ["sim/src/client/", "sim/src/environment/", "sim/src/plan/action/store.rs"];
 
 fn core_layers(sources: &[Source]) -> Vec<Finding> {
     forbidden_imports(sources, "core/src/", |room| {

@@ -371,7 +371,8 @@ fn probe_node(workload: &Workload, plan: &Plan, at_ms: u64, probed: ProbedNode) 
     if model.nodes[node].view.is_none() {
         return Ok(());
     }
-    if model.conditions.changed_ms() + PROCESSING_MS < at_ms && is_disk_idle {
+    let is_settled = is_disk_idle && !model.conditions.periods(node).disk_failed.is_active();
+    if model.conditions.changed_ms() + PROCESSING_MS < at_ms && is_settled {
         model.end_abandoned_requests(node, at_ms - PROCESSING_MS, at_ms);
     }
     let offset_ms = now.wall.0.abs_diff(model.conditions.calendar_ms(at_ms));
