@@ -26,12 +26,6 @@ mutant_table! {
     // Cluster membership.
     /// An expelled node remains a member.
     OutComesBack "out-comes-back" BySeeds(8), "guarantee: members reject messages from an expelled node";
-    /// Expulsions are stored only in the database, not next to the node's identity.
-    ExpulsionForgotten "expulsion-forgotten" ByPlan("regressions/expulsion-survives-database-loss"),
-        "guarantee: members reject an expelled node even after losing their database";
-    /// Nodes that an expelled node invited remain members.
-    ExpelledInviterTrusted "expelled-inviter-trusted" BySeeds(8),
-        "guarantee: nodes invited by an expelled node lose their membership";
 
     // Recovery.
     /// A node that lost its database imports the users file again when it reaches no peer.

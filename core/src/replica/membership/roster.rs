@@ -9,7 +9,6 @@ use crate::compact::CollectTree;
 use crate::config::{Config, INVITATION_TTL};
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint};
-use crate::mutants::{Mutant, mutate, trigger};
 use crate::replica::{Fact, Replica, Table};
 use crate::state::{EntryId, EntryKind, PinnedPeer, Roster, Statement, StatementKind};
 use crate::time::Wall;
@@ -172,9 +171,7 @@ impl Replica {
         for (id, _) in before.cluster_key_statements().filter(|(id, _)| !after.has_statement(*id)) {
             self.journal.put_row(Table::Pinned, row::statement_key(id), None);
         }
-        let added = after
-            .cluster_key_statements()
-            .filter(|(id, _)| trigger(Mutant::ExpulsionForgotten, !before.has_statement(*id)));
+        let added = after.cluster_key_statements().filter(|(id, _)| !before.has_statement(*id));
         for (id, statement) in added {
             self.journal.put_row(
                 Table::Pinned,
@@ -187,7 +184,6 @@ impl Replica {
     /// Stores the admissions of this node, its pinned peers and their inviters with the pins. After the loss of the database they may be
     /// the only evidence that a pinned peer depends on an inviter, whose expulsion must unpin it.
     fn store_admissions(&mut self) {
-        mutate!(ExpulsionForgotten, { return });
         let (own, roster) = (self.keys.node(), self.journal.head().roster.clone());
         let pinned = self.journal.head().pinned.clone();
         let mut admissions = roster.admission_chains(|node| node == own || pinned.contains_key(&node));

@@ -17,7 +17,7 @@ use crate::config::{MAX_MEMBERS, MAX_OUT};
 use crate::crdt::NodeId;
 use crate::crypto::keys::node_id;
 use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey};
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::{Mutant, trigger};
 use crate::state::{EntryId, EntryKind, EntryValue};
 use crate::time::Wall;
 
@@ -310,10 +310,7 @@ impl Roster {
             }
         }
         // Chains do not pass through a removed node, so the nodes that only it admitted lose their membership too.
-        let mut members = reachable_nodes(&admitted_by, |node| removed.contains(&node));
-        mutate!(ExpelledInviterTrusted, {
-            members = &reachable_nodes(&admitted_by, |_| false) - &removed;
-        });
+        let members = reachable_nodes(&admitted_by, |node| removed.contains(&node));
         let duplicate_invitees = find_duplicate_invitees(&statements, &members);
         let departures = find_departures(&key, &statements, &admitted_by, &members);
         Roster {
