@@ -190,7 +190,9 @@ impl ServingCheck {
                 gap.stored[node] = None;
             }
 
+            // Damage to an open database is found long after the step that caused it.
             let history = &mut self.nodes[node];
+            (history.may_be_unconfirmed, history.served_ms, history.ready_since_ms) = (true, None, None);
             if let Some(lost) = &history.gaps.stored {
                 history.keys.record_replaced_disk(lost, view);
             }
