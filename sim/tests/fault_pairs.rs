@@ -23,6 +23,9 @@ const UNPAIRED_FAULTS: &[(&str, &str)] = &[
     ("equivocate", "the step's node is the attacker, and the cluster cannot repair the damage"),
     ("relay", "an attacker outside the node uses its keys"),
     ("intrude", "an attacker outside the node uses its keys"),
+    ("crash-at", "only turmoil mode has it, where it leaves the node as `kill` does"),
+    ("fail-at", "only turmoil mode has it, where it leaves the node as `fail-disk` does"),
+    ("damage-database", "only turmoil mode has it, where it leaves the node as `tear-disk` does"),
     ("clone", "it starts a node that has never run, which only an operator can remove"),
 ];
 

@@ -246,7 +246,7 @@ fn an_unknown_key_is_named_with_its_line() {
     // The message lists the keys that are allowed where the mistake is: `step` and `expect` at the top of a plan, but
     // not in its tables.
     assert_rejected("[[steps]]\ndo = { kill = true }\n", "p.toml:3: unknown field `steps`");
-    assert_rejected("[[steps]]\ndo = { kill = true }\n", "`promise`, `step`, `expect`");
+    assert_rejected("[[steps]]\ndo = { kill = true }\n", "`failure`, `step`, `expect`");
     let inner = Plan::parse("p.toml", "story = \"s\"\nnodes = 3\n[gossip]\nfanuot = 2\n").unwrap_err().to_string();
     assert!(inner.contains("`fanout`") && !inner.contains("`expect`"), "{inner}");
 }

@@ -203,7 +203,7 @@ fn a_mistake_in_a_promise_is_refused_with_its_cause() {
         ("name = \"store\"", "name = 7", "must be a string"),
         ("nodes = 2", "nodes = ['n2', 'n1']", "cannot name its nodes"),
         ("nodes = 2", "nodes = 2\nlenient = true", "remove `lenient`"),
-        ("on = \"n1\"", "at = '1s'", "and `at`"),
+        ("on = \"n1\"", "at = '1s'", "`at` and `when`"),
     ] {
         let error = Plan::parse("promise.toml", &BROKEN.replace(right, wrong)).unwrap_err();
         assert!(error.problem.contains(cause), "{wrong}: {error}");

@@ -14,7 +14,7 @@ const MANUAL: &str = include_str!("../../docs/internals/scenario-format.md");
 
 /// A plan that runs these actions on n1, one after the other.
 fn plan(nodes: usize, actions: &[&str]) -> Plan {
-    let settings = "start = 'acquainted'\nsqlite = true\ngossip = { interval = '100ms', heartbeat = '1s' }";
+    let settings = "start = 'acquainted'\ngossip = { interval = '100ms', heartbeat = '1s' }";
     let steps = String::from_iter(actions.iter().map(|action| format!("{{ on = 'n1', do = {{ {action} }} }},")));
     let text = format!("story = 's'\nnodes = {nodes}\n{settings}\nstep = [{steps}]");
     Plan::parse("p.toml", &text).unwrap_or_else(|error| panic!("{error}"))

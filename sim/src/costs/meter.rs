@@ -36,7 +36,7 @@ pub(super) enum Figure {
     DivergedMs,
     /// The convergence times after the faults that no other fault overlapped.
     ConvergenceMs,
-    /// The time that the replicas took to respond to clients. Only core mode observes it.
+    /// The time that the replicas took to respond to clients.
     ResponseMs,
 }
 

@@ -21,7 +21,7 @@ fn verdicts<'a>(report: &'a str, invariant: &str) -> Option<&'a str> {
 #[test]
 fn steps_without_effect_warn_and_are_not_counted() {
     let steps = "step = [
-        { on = 'n2', do = { lose-file = 'peers' } },
+        { on = 'n2', do = { lose-file = 'cluster' } },
         { on = 'n2', do = { pause = true } },
         { do = { partition = [['n1', 'n2']] } },
         { do = { kill = true } },
