@@ -245,6 +245,11 @@ pub(crate) fn has_written(view: &View) -> bool {
     view.nodes.get(&view.identity.node).is_some_and(|own| own.incarnation == view.identity.incarnation)
 }
 
+/// Whether the node reports that a write has failed, after which it loads its state again.
+pub(crate) fn has_failed_disk(view: &View) -> bool {
+    view.readiness.reasons.iter().any(|(reason, _)| *reason == "store")
+}
+
 /// The hash by which checks identify a frame. It covers all bytes and is fast. It is not collision resistant, which
 /// simulated attackers do not exploit.
 pub fn frame_hash(frame: &[u8]) -> u64 {

@@ -12,6 +12,7 @@ use super::fields::{Edit, Field};
 use super::knowledge::DeliveryStatus;
 use super::model::{EventStatus, NodeKnowledge, RevocationExtent};
 use super::population::{USERS, is_edited};
+use crate::observation::has_failed_disk;
 
 pub(crate) struct Request<'a> {
     pub client: &'a Client,
@@ -258,10 +259,9 @@ impl Drop for InFlightRequest<'_> {
         model.extend_knowledge(at, event, now);
 
         // A commit that reports an error may be durable all the same, which only the next start reveals.
-        let failed_disk = model.conditions.periods(client.node).disk_failed;
         let has_commit_failed = matches!(outcome, Err(OperationError::Unavailable(_)))
-            && failed_disk.maybe_active_since(at.began_ms)
-            && !failed_disk.always_active_since(at.began_ms);
+            && has_failed_disk(&model.view(client.node))
+            && !has_failed_disk(&model.events[event].before);
         model.events[event].status = match &outcome {
             Err(error) if has_commit_failed || matches!(error, OperationError::Unanswered) => {
                 model.events[event].abandoned_ms = Some(now.tick.0);

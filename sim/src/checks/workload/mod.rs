@@ -19,7 +19,7 @@ use crate::checks::credentials::revocation;
 use crate::checks::integrations::{activation, webhooks};
 use crate::checks::{Evidence, Invariant, OnlyIn, ReplicationLog, Violation};
 use crate::environment::conditions::FaultConditions;
-use crate::observation::is_missing_changes;
+use crate::observation::{has_failed_disk, is_missing_changes};
 use crate::plan::Plan;
 use crate::workload::Workload;
 use crate::workload::client::{Client, OperationError, Outcome};
@@ -371,7 +371,7 @@ fn probe_node(workload: &Workload, plan: &Plan, at_ms: u64, probed: ProbedNode) 
     if model.nodes[node].view.is_none() {
         return Ok(());
     }
-    let is_settled = is_disk_idle && !model.conditions.periods(node).disk_failed.is_active();
+    let is_settled = is_disk_idle && !has_failed_disk(&model.view(node));
     if model.conditions.changed_ms() + PROCESSING_MS < at_ms && is_settled {
         model.end_abandoned_requests(node, at_ms - PROCESSING_MS, at_ms);
     }
