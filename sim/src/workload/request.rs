@@ -258,12 +258,13 @@ impl Drop for InFlightRequest<'_> {
         let (now, terms) = (client.now(), std::mem::take(&mut request.rules));
         model.extend_knowledge(at, event, now);
 
-        // A commit that reports an error may be durable all the same, which only the next start reveals.
-        let has_commit_failed = matches!(outcome, Err(OperationError::Unavailable(_)))
-            && has_failed_disk(&model.view(client.node))
-            && !has_failed_disk(&model.events[event].before);
+        // A commit that is overdue may still complete, and one that reports an error may be durable all the same.
+        let view = model.view(client.node);
+        let is_overdue = view.readiness.reasons.iter().any(|(reason, _)| *reason == "store_stalled");
+        let has_failed = has_failed_disk(&view) && !has_failed_disk(&model.events[event].before);
+        let is_unknown = matches!(outcome, Err(OperationError::Unavailable(_))) && (is_overdue || has_failed);
         model.events[event].status = match &outcome {
-            Err(error) if has_commit_failed || matches!(error, OperationError::Unanswered) => {
+            Err(error) if is_unknown || matches!(error, OperationError::Unanswered) => {
                 model.events[event].abandoned_ms = Some(now.tick.0);
                 EventStatus::Uncertain
             }

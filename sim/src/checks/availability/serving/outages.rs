@@ -100,7 +100,11 @@ impl ClusterSample<'_> {
             }
             serving.nodes[node].outages.open = Some(outage);
         }
-        tally.add_exempt(SERVING.name, outage.cause, units);
+
+        // While the node must not validate, the verdict is that of `freshness`.
+        if stale.is_none() {
+            tally.add_exempt(SERVING.name, outage.cause, units);
+        }
         Ok(())
     }
 

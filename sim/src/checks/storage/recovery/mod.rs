@@ -211,7 +211,10 @@ impl NodeHistory {
 fn grants_access(logged: &LoggedCall) -> bool {
     use CallResult::{Admitted, Client, Code, Invitation, Link, Secret, Session, Token, Tokens};
 
-    matches!(logged.call, Call::AddUser { .. } | Call::SetDisabled { disabled: false, .. })
+    // Enabling a user who is not disabled changes nothing.
+    let was_disabled = |name: &str| logged.before.iter().any(|view| view.user(name).is_some_and(|it| it.is_disabled));
+    matches!(&logged.call, Call::SetDisabled { user, disabled: false, .. } if was_disabled(user))
+        || matches!(logged.call, Call::AddUser { .. })
         || matches!(logged.heard, Admitted(_) | Client(_) | Invitation(_) | Link(_) | Secret(_))
         || matches!(logged.heard, Code(_) | Session(_) | Token(_) | Tokens { .. })
 }
