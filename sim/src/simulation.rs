@@ -15,11 +15,12 @@ use crate::checks::execution::WORLD;
 use crate::checks::{INVARIANTS, Invariant, OnlyIn};
 use crate::coverage::Situation;
 use crate::generators::{
-    branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_deliveries,
-    generate_fault_pairs, generate_idle_partition, generate_integrations, generate_key_rotation, generate_mixed,
-    generate_operator_commands, generate_promise, generate_race, generate_recoveries, generate_replacements,
-    generate_sequences, generate_with_load, runs_fault_pairs, runs_promise, with_aimed_faults, with_revocation,
-    with_stalled_disk, with_timers_of_seed, with_variations,
+    branch_plan, generate, generate_admin_race, generate_audit_transfer, generate_candidate,
+    generate_code_redemptions, generate_deliveries, generate_fault_pairs, generate_idle_partition,
+    generate_integrations, generate_key_rotation, generate_mixed, generate_operator_commands, generate_promise,
+    generate_race, generate_recoveries, generate_replacements, generate_sequences, generate_with_load,
+    runs_audit_transfer, runs_fault_pairs, runs_promise, with_aimed_faults, with_revocation, with_stalled_disk,
+    with_timers_of_seed, with_variations,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
@@ -169,6 +170,11 @@ impl symbolon_engine::World for Simulation {
             return Plan { origin: self.origin(), ..plan };
         }
 
+        if runs_audit_transfer(seed, self.world == SimulationMode::Turmoil) {
+            // A further restart would begin a full comparison, which hides a skipped entry.
+            return Plan { origin: self.origin(), ..plan };
+        }
+
         let plan = with_aimed_faults(with_variations(plan, self.world == SimulationMode::Turmoil));
         let plan = crate::generators::with_store_faults(plan, self.world == SimulationMode::Turmoil);
         let plan =
@@ -266,6 +272,9 @@ impl Simulation {
         match self.world {
             world if runs_fault_pairs(seed, world == SimulationMode::Turmoil) => {
                 ("pairs of faults on one node", generate_fault_pairs)
+            }
+            world if runs_audit_transfer(seed, world == SimulationMode::Turmoil) => {
+                ("an interrupted transfer of the audit log", |seed, _| generate_audit_transfer(seed))
             }
             _ if seed % 30 == 19 => ("administrators race to change the same objects", generate_admin_race),
             _ if runs_promise(seed) => ("a promise after a mixed workload", generate_promise),

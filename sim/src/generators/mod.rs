@@ -1,6 +1,7 @@
 //! Generates plans from seeds, and variations of plans for guided search.
 
 mod aimed;
+mod audit_transfers;
 mod branch;
 mod callers;
 mod candidates;
@@ -36,6 +37,7 @@ mod workload;
 
 pub use self::aimed::paired_fault_kinds;
 pub(crate) use self::aimed::{generate_fault_pairs, runs_fault_pairs, with_aimed_faults};
+pub(crate) use self::audit_transfers::{generate_audit_transfer, runs_audit_transfer};
 pub(crate) use self::branch::branch_plan;
 pub(crate) use self::callers::with_caller_habits;
 pub(crate) use self::candidates::generate_candidate;

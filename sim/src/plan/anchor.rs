@@ -35,6 +35,8 @@ pub enum AnchorEvent {
     Response,
     /// The node's request to a peer is in flight.
     Request,
+    /// The node is about to send a query to a peer, as it does to repair an audit log. Turmoil mode only.
+    Query,
     /// The node's reply to a peer is in flight.
     Reply,
     /// The node has received a part of a transfer, other than the last.

@@ -12,7 +12,6 @@ use symbolon_core::request::Actor;
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, TimeSource};
 use symbolon_core::wire::audit_copy::AuditKey;
-use symbolon_server::runtime::ports::Storage;
 
 use super::client_host::CLIENT_HOST;
 use super::clock::CALENDAR_START_MS;
@@ -571,8 +570,7 @@ impl SimulatedCluster for TurmoilWorld {
     }
 
     fn audit_keys(&self, node: usize, since_ms: i64) -> Option<Vec<AuditKey>> {
-        let log = self.hosts[node].disk().sqlite.storage().audit_log().ok()??;
-        log.keys(AuditKey(since_ms, [0; 16]), AuditKey::MAX, 1 << 30).ok()
+        self.hosts[node].disk().audit_keys(since_ms)
     }
 
     fn check_stored_state(&mut self) {

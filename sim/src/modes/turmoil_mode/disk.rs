@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use symbolon_core::replica::{RecoveredRows, Row, StoreVerifier, Table, WriteId};
+use symbolon_core::wire::audit_copy::AuditKey;
 use symbolon_engine::faults::{Commit, CommitOutcome, WriteQueue};
 use symbolon_server::runtime::ports::{
     AuditExtent, AuditLog, AuditSearch, BoxFuture, Storage, Store, StoreError, StoreReport,
@@ -105,6 +106,12 @@ impl TurmoilDisk {
 
     pub(super) fn is_idle(&self) -> bool {
         self.writes.is_idle()
+    }
+
+    /// The replicated audit entries since this time, in order. `None` if the database cannot be read.
+    pub(super) fn audit_keys(&self, since_ms: i64) -> Option<Vec<AuditKey>> {
+        let log = self.sqlite.storage().audit_log().ok()??;
+        log.keys(AuditKey(since_ms, [0; 16]), AuditKey::MAX, 1 << 30).ok()
     }
 
     /// Runs an operation on the files. An error fails the run.

@@ -11,6 +11,7 @@ use symbolon_core::crypto::Crypto;
 use symbolon_core::state::View;
 use symbolon_core::testkit::Disk;
 use symbolon_core::time::Now;
+use symbolon_core::wire::audit_copy::AuditKey;
 
 use super::clock::true_ms;
 use super::disk::TurmoilDisk;
@@ -240,6 +241,10 @@ impl ServerHosts for Hosts<'_> {
 
     fn rows(&self, node: usize) -> Box<dyn Deref<Target = Disk> + '_> {
         Box::new(LockedRows(self.hosts[node].disk()))
+    }
+
+    fn audit_keys(&self, node: usize, since_ms: i64) -> Option<Vec<AuditKey>> {
+        self.hosts[node].disk().audit_keys(since_ms)
     }
 
     fn is_disk_idle(&self, node: usize) -> bool {

@@ -117,6 +117,10 @@ impl Net for FaultyNet {
         let (host, network, inner) = (self.host.clone(), self.faults.clone(), self.inner.clone());
         Box::pin(async move {
             host.suspension.wait_until_resumed().await;
+            if request.path == QUERY_PATH {
+                record_and_yield(&host.anchors, host.index, AnchorEvent::Query).await;
+            }
+
             let at_ms = true_ms();
             let (is_query, frame) = (request.path == QUERY_PATH, request_frame(&request).to_vec());
             host.record.add(

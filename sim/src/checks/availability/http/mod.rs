@@ -17,10 +17,12 @@ use symbolon_core::crypto::Crypto;
 use symbolon_core::state::View;
 use symbolon_core::testkit::Disk;
 use symbolon_core::time::Now;
+use symbolon_core::wire::audit_copy::AuditKey;
 
 pub(crate) use self::timeline::NodeTimeline;
 use super::answers;
 use super::serving::ServingCheck;
+use crate::checks::audit::accountability;
 use crate::checks::replication::receipts;
 use crate::checks::{Invariant, Violation};
 use crate::client::http::{HttpRequest, Reply, TIMEOUT};
@@ -44,6 +46,8 @@ pub(crate) trait ServerHosts {
     fn is_refused(&self, node: usize) -> bool;
     /// The durable rows.
     fn rows(&self, node: usize) -> Box<dyn Deref<Target = Disk> + '_>;
+    /// The replicated audit entries in the node's database since this time, in order.
+    fn audit_keys(&self, node: usize, since_ms: i64) -> Option<Vec<AuditKey>>;
     /// Whether no write is waiting or under way.
     fn is_disk_idle(&self, node: usize) -> bool;
 }
@@ -111,6 +115,7 @@ impl HttpScene<'_> {
             self.require(&unavailable::INVARIANT, node, unavailable::check_server_error(self, exchange))?;
             self.require(&receipts::INVARIANT, node, receipts::http::check_response(self, exchange))?;
             self.require(&receipts::INVARIANT, node, receipts::http::check_default_wait(self, exchange))?;
+            self.require(&accountability::INVARIANT, node, accountability::check_handover(self, exchange))?;
         }
         Ok(())
     }
