@@ -33,6 +33,8 @@ pub(crate) trait HealedCluster {
     fn pass_until(&mut self, end_ms: u64) -> bool;
     /// Runs an operation on these nodes, and waits for its end. Returns false once the run has failed.
     fn perform(&mut self, nodes: &[usize], operation: &str) -> bool;
+    /// Kills a node, and starts it again at once.
+    fn restart(&mut self, node: usize);
     fn is_passing(&self) -> bool;
     fn fail(&mut self, violation: Violation);
 }

@@ -17,6 +17,12 @@ use crate::plan::KeyedRng;
 const LATENCY_MS: u64 = 5;
 /// Longer than a node waits for a response.
 const SILENCE_MS: u64 = 60_000;
+/// The `Retry-After` of a [`Throttle`]. It is longer than a restart and a takeover.
+const THROTTLE_MS: u64 = 25_000;
+/// The time in which the other nodes learn of a `Retry-After`.
+const THROTTLE_REPLICATION_MS: u64 = 1_000;
+/// Allows for the rounding of times, and for the difference between two nodes' clocks.
+const THROTTLE_TOLERANCE_MS: u64 = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReceiverFault {
@@ -49,6 +55,13 @@ pub(crate) struct WebhookReceiver {
     pub bodies: BTreeMap<String, String>,
 }
 
+/// A rate limit of one receiver, which its `Retry-After` announces to the first sender.
+#[derive(Clone, Copy)]
+pub(crate) enum Throttle {
+    Armed,
+    Announced { node: usize, at_ms: u64 },
+}
+
 /// A request that created an account or made it active again.
 pub(crate) struct Activation {
     pub node: usize,
@@ -68,7 +81,13 @@ pub(crate) struct ReceiverState {
     pub hosts_with_late_writes: BTreeSet<String>,
     /// The activations that the invariants have not checked yet.
     pub activations: Vec<Activation>,
-    /// The first request that is wrong in any state of the cluster, with its sender.
+    /// By host, the limit that its next request starts, or has started.
+    pub throttles: BTreeMap<String, Throttle>,
+    /// Whether the plan gives no further cause for activating an account.
+    pub forbids_activations: bool,
+    /// The IDs of the events that the plan gives no cause to send again.
+    pub settled_events: BTreeSet<String>,
+    /// The first request that is wrong in any state of the cluster or that the plan has ruled out, with its sender.
     pub violation: Option<(usize, &'static str)>,
 }
 
@@ -90,6 +109,10 @@ impl Receivers {
 
     pub async fn deliver(&self, node: usize, at_ms: u64, rng: KeyedRng, request: &OutboundRequest) -> SendResult {
         let host = host_of(&request.url);
+        if let Some(response) = self.state().throttle(node, at_ms, host) {
+            return Ok(response);
+        }
+
         let applies = |it: &&Outage| it.host == host && at_ms < it.until_ms && rng.permille(it.permille);
         let fault = self.state().outages.iter().rfind(applies).map(|outage| outage.fault);
         let fault = if self.state().blocked_sender == Some(node) { Some(ReceiverFault::Unreachable) } else { fault };
@@ -126,6 +149,25 @@ impl ReceiverState {
         events.chain(app).collect()
     }
 
+    /// The response of a host whose rate limit is in force. A request that ignores the limit is a violation.
+    fn throttle(&mut self, sender: usize, sent_ms: u64, host: &str) -> Option<OutboundResponse> {
+        let throttle = self.throttles.get_mut(host)?;
+        match *throttle {
+            Throttle::Armed => *throttle = Throttle::Announced { node: sender, at_ms: sent_ms },
+            Throttle::Announced { at_ms, .. } if sent_ms + THROTTLE_TOLERANCE_MS >= at_ms + THROTTLE_MS => {
+                return None;
+            }
+            Throttle::Announced { node, at_ms } => {
+                if node == sender || sent_ms > at_ms + THROTTLE_REPLICATION_MS {
+                    self.violation
+                        .get_or_insert((sender, "a request arrives before the receiver's Retry-After ends"));
+                }
+            }
+        }
+        let delay = Duration::from_millis(THROTTLE_MS);
+        Some(OutboundResponse { retry_after: Some(RetryAfter::Delay(delay)), ..status(429) })
+    }
+
     fn serve_scim(&mut self, node: usize, sent_ms: u64, request: &OutboundRequest) -> OutboundResponse {
         let host = host_of(&request.url);
         let app = self.apps.entry(host.to_owned()).or_default();
@@ -154,6 +196,9 @@ impl ReceiverState {
         };
         if !receiver.keys.is_empty() && !receiver.keys.iter().any(has_signed) {
             self.violation.get_or_insert((node, "a webhook request has no valid signature"));
+        }
+        if self.settled_events.contains(id) {
+            self.violation.get_or_insert((node, "a webhook event is sent again, long after its delivery"));
         }
         if *receiver.bodies.entry(id.to_owned()).or_insert_with(|| body.to_string()) != body {
             self.violation.get_or_insert((node, "two webhook requests have the same ID but different bodies"));

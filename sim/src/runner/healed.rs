@@ -12,8 +12,8 @@ use crate::checks::audit::accountability;
 use crate::checks::integrations::{backchannel_logout, deliveries, logout_deadline};
 use crate::checks::{HealedCluster, Violation};
 use crate::coverage::Situation;
-use crate::plan::action::Perform;
-use crate::plan::{KeyedRng, Plan};
+use crate::plan::action::{Kill, Perform, TrueFlag};
+use crate::plan::{KeyedRng, Plan, Span};
 use crate::workload::Workload;
 
 pub(super) fn await_background_work(cluster: &mut dyn SimulatedCluster) {
@@ -86,6 +86,10 @@ impl HealedCluster for Healed<'_> {
             }
         }
         true
+    }
+
+    fn restart(&mut self, node: usize) {
+        steps::start_step(self.0, &[node], &Kill { yes: TrueFlag, lasts: Some(Span::default()) }.into());
     }
 
     fn is_passing(&self) -> bool {

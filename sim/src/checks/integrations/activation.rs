@@ -1,5 +1,5 @@
 //! The invariant `activation`: a node that cannot reach a majority creates and activates no account in a SCIM app,
-//! unless an administrator has approved that.
+//! unless an administrator has approved that. No node does so once a scenario has ruled out further activations.
 
 use crate::checks::{Evidence, Invariant, OnlyIn, Violation};
 use crate::environment::receivers::Activation;
@@ -21,6 +21,10 @@ const MAJORITY_VALID_MS: u64 = 3_000;
 pub(crate) fn check(model: &Model, plan: &Plan) -> Result<(), Violation> {
     let activations = std::mem::take(&mut model.integrations.receivers.state().activations);
     for Activation { node, sent_ms, host, user } in activations {
+        if model.integrations.receivers.state().forbids_activations {
+            let problem = format!("an outdated request activates the account {user} at {host}");
+            return Err(INVARIANT.violation(problem).on(node));
+        }
         if model.conditions.changed_ms() + MAJORITY_VALID_MS < sent_ms
             && is_in_minority(model, plan, node)
             && !model.integrations.overridden_hosts.contains(&host)

@@ -1,6 +1,7 @@
 //! The invariant `webhooks`: after the faults, the receiver has an event for each audit entry that the cluster still
 //! has, and that both its author's filter and the final one select. Every request is signed, and requests with the
-//! same ID have the same body.
+//! same ID have the same body. In scenarios that ask for it, no request ignores a `Retry-After`, and no settled event
+//! is repeated.
 
 use symbolon_core::state::View;
 use symbolon_core::wire::audit_copy::AuditKey;

@@ -181,7 +181,7 @@ async fn manage_webhook(cx: &Client) -> Outcome {
     call(&admin, format!("POST webhooks/{WEBHOOK}/deliveries/{id}/redeliver"), json!({})).await.map(drop)
 }
 
-fn receiver_urls(cx: &Client) -> Vec<String> {
+pub(super) fn receiver_urls(cx: &Client) -> Vec<String> {
     let view = cx.snapshot().view;
     view.scim_targets().map(|it| it.url).chain(view.webhooks().map(|it| it.url)).collect()
 }

@@ -14,6 +14,7 @@ mod client_secrets;
 mod cluster;
 mod console;
 mod continued_use;
+mod deliveries;
 mod deprovisioning;
 mod directory;
 mod directory_import;
@@ -186,6 +187,7 @@ impl Operation {
             .chain(integrations::OPERATIONS)
             .chain(audit_search::OPERATIONS)
             .chain(continued_use::OPERATIONS)
+            .chain(deliveries::OPERATIONS)
             .chain(deprovisioning::OPERATIONS)
             .chain(procedures::INTEGRATIONS)
             .chain(quota::OPERATIONS)

@@ -2,7 +2,8 @@
 //! raises an alarm.
 //!
 //! After the faults, this polls every node until its status and alarms match the SCIM apps. A run waits only while
-//! they differ, so only runs with an unconfirmed removal spend minutes of simulated time.
+//! they differ, so only runs with an unconfirmed removal spend minutes of simulated time. Once they report
+//! it, one node restarts, which must not postpone its alarm.
 
 mod reports;
 
@@ -26,6 +27,12 @@ const WATCH_PERMILLE: u64 = 50;
 const WATCH_RNG_KEY: u64 = 510;
 /// A requested comparison can reveal further removals, so the operator reviews them several times.
 const MAX_REVIEWS: usize = 4;
+const RESTART_RNG_KEY: u64 = 511;
+/// `serving` judges how soon a restarted node is ready, so this only bounds the wait.
+const RESTART_TIMEOUT_MS: u64 = 30_000;
+const RESTART_POLL_MS: u64 = 100;
+/// The time after which the reports are read again once a node has restarted.
+const EXAMINATION_MS: u64 = 3_000;
 
 /// Reads the report of each ready member. Returns those members, or `None` once the run has failed.
 fn read_reports(cluster: &mut dyn HealedCluster) -> Option<Vec<usize>> {
@@ -42,6 +49,28 @@ fn fail(cluster: &mut dyn HealedCluster, node: usize, what: String) {
     cluster.fail(INVARIANT.violation(what).on(node));
 }
 
+/// Restarts one of the nodes while a removal is open, and waits until it is ready. Returns false if it restarts none.
+fn restart_during_alarm(cluster: &mut dyn HealedCluster, nodes: &[usize]) -> bool {
+    let Some(&node) = nodes.get(cluster.rng().at(RESTART_RNG_KEY).below(nodes.len().max(1) as u64) as usize) else {
+        return false;
+    };
+    let workload = cluster.workload();
+    // A restarted node can time the alarm only by the stored time, which a wrong clock may have written.
+    let has_clock_fault = workload.model().conditions.has_clock_fault_since(0);
+    if has_clock_fault || workload.model().leftovers(node, cluster.now(node)).is_empty() {
+        return false;
+    }
+
+    cluster.restart(node);
+    let deadline_ms = cluster.at_ms() + RESTART_TIMEOUT_MS;
+    while cluster.pass_until(cluster.at_ms() + RESTART_POLL_MS) && cluster.at_ms() < deadline_ms {
+        if cluster.view(node).is_some_and(|view| view.readiness.is_ready()) {
+            break;
+        }
+    }
+    true
+}
+
 /// If a quirk or a pause obstructs an app, waits until each removal has taken effect or every node reports it. The
 /// operator then ends the obstruction. Returns false once the run has failed.
 pub(super) fn await_alarms_and_repair(cluster: &mut dyn HealedCluster, first: usize) -> bool {
@@ -50,9 +79,10 @@ pub(super) fn await_alarms_and_repair(cluster: &mut dyn HealedCluster, first: us
         return true;
     }
     let (settled_ms, mut alarm_ms) = (2 * cluster.at_ms() + BASE_TIMEOUT_MS, cluster.at_ms() + ALARM_TIMEOUT_MS);
+    let mut restarted_ms = None;
     while let Some(nodes) = read_reports(cluster) {
         let (at_ms, mut is_reported) = (cluster.at_ms(), true);
-        for node in nodes {
+        for &node in &nodes {
             match workload.find_unreported_removal(node, cluster.now(node)) {
                 None if workload.has_report(node) => continue,
                 // A late request may have reversed a removal. Such drift counts from its detection.
@@ -65,10 +95,17 @@ pub(super) fn await_alarms_and_repair(cluster: &mut dyn HealedCluster, first: us
             }
             is_reported = false;
         }
-        if is_reported {
+        if is_reported && restarted_ms.is_none() && restart_during_alarm(cluster, &nodes) {
+            restarted_ms = Some(cluster.at_ms());
+            continue;
+        }
+        // The first report after a start may precede the node's examination of its users.
+        if is_reported && restarted_ms.is_none_or(|restarted_ms| at_ms >= restarted_ms + EXAMINATION_MS) {
             return cluster.perform(&[first], "repair-scim");
         }
-        if !cluster.is_passing() || !cluster.pass_until(alarm_ms.min(at_ms + POLL_MS)) {
+
+        let next_ms = if is_reported { at_ms + EXAMINATION_MS } else { alarm_ms.min(at_ms + POLL_MS) };
+        if !cluster.is_passing() || !cluster.pass_until(next_ms) {
             break;
         }
     }
