@@ -6,9 +6,11 @@
 mod episode;
 mod fault_kinds;
 mod interruptions;
+mod late_results;
 mod pairs;
 mod requests;
 
+pub(crate) use self::late_results::generate_late_results;
 pub use self::pairs::paired_fault_kinds;
 pub(crate) use self::pairs::{generate_fault_pairs, runs_fault_pairs};
 
