@@ -259,10 +259,9 @@ impl Drop for InFlightRequest<'_> {
         model.extend_knowledge(at, event, now);
 
         // A commit that is overdue may still complete, and one that reports an error may be durable all the same.
-        let view = model.view(client.node);
-        let is_overdue = view.readiness.reasons.iter().any(|(reason, _)| *reason == "store_stalled");
-        let has_failed = has_failed_disk(&view) && !has_failed_disk(&model.events[event].before);
-        let is_unknown = matches!(outcome, Err(OperationError::Unavailable(_))) && (is_overdue || has_failed);
+        let has_failed = has_failed_disk(&model.view(client.node)) && !has_failed_disk(&model.events[event].before);
+        let is_unknown = matches!(&outcome, Err(OperationError::Unavailable(why))
+            if has_failed || why.contains("timed out waiting for the disk"));
         model.events[event].status = match &outcome {
             Err(error) if is_unknown || matches!(error, OperationError::Unanswered) => {
                 model.events[event].abandoned_ms = Some(now.tick.0);
