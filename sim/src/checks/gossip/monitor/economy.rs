@@ -80,7 +80,9 @@ fn cell_hash(cell: &Cell<Value>) -> u64 {
 
 /// The kind and the hash of each item in a message.
 fn items(message: &Message, sender: &View) -> impl Iterator<Item = (&'static str, u64)> {
-    let cells = message.part.iter().flat_map(|part| &part.cells).map(|(_, cell)| ("cell", cell_hash(cell)));
+    // A large cell is sent in fragments, and each change of it repeats those that did not change.
+    let cells = message.part.iter().flat_map(|part| &part.cells);
+    let cells = cells.map(|(key, cell)| ("cell", hash((cell_hash(cell), sender.cells.get(key).map(cell_hash)))));
     // An entry that changed repeatedly can be in every message of a backlog.
     let entries = message.arrivals.iter().filter(|_| !message.has_more_arrivals);
     let entries = entries.map(|it| ("expiring entry", hash((it.kind, it.id, it.expiry.0, it.value.bytes()))));
