@@ -3,17 +3,21 @@
 
 use super::knowledge::DeliveryStatus;
 use super::model::{Model, NodeKnowledge, delivery_status};
-use super::population::{exists, has_factor, is_reset};
+use super::population::{exists, has_enrolled, has_factor, is_reset};
 
 impl Model {
     /// `None` if the node's state allows both answers.
     pub(super) fn has_factor_conflict(&self, user: &str, at: &NodeKnowledge) -> Option<bool> {
         let (reset, factor, account) = (is_reset(user), has_factor(user), exists(user));
-        let resets = Vec::from_iter(self.possible_writes(reset.name(), at).map(|(event, _)| event));
+        let mut resets = Vec::from_iter(self.possible_writes(reset.name(), at).map(|(event, _)| event));
+        // An enrollment counts as a reset for every factor but its own.
+        resets.extend(self.possible_writes(has_enrolled(user).name(), at).map(|(event, _)| event));
         if resets.len() < 2 {
             return Some(false);
         }
-        let knew = |event: usize, reset: usize| delivery_status(&self.events[event].seen, reset);
+        let knew = |event: usize, reset: usize| {
+            if event == reset { DeliveryStatus::Yes } else { delivery_status(&self.events[event].seen, reset) }
+        };
         let latest = Vec::from_iter(self.latest_writes(factor.name(), at));
         let may_be_invalid = |(event, value): &&(usize, Option<bool>)| {
             *value == Some(true) && resets.iter().any(|reset| knew(*event, *reset) != DeliveryStatus::Yes)

@@ -113,6 +113,7 @@ vocabulary! { Condition, Condition::Fact:
     is_locked(user) "{user} is locked in the directory",
     has_factor(user) "{user} is using two-factor authentication",
     is_reset(user) "a factor reset is recorded for {user}",
+    has_enrolled(user) "{user} has enrolled with a link",
     is_member(user, group) "{user} is in {group}",
     is_denied(user, app) "{user} is denied access to {app}",
     is_restricted(app) "{app} is restricted to staff",

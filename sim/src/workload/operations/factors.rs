@@ -247,7 +247,7 @@ async fn enroll_again(cx: &Client, ahead_s: u64) -> Outcome {
     };
     // An enrollment invalidates the factors that are set up concurrently.
     let request = cx.request_with(&password).sets(has_factor(user), true).may_revoke(sign_out_scopes(user));
-    let request = request.may_revoke([factors(user), recovery_codes_scope(user)]);
+    let request = request.sets(has_enrolled(user), true).may_revoke([factors(user), recovery_codes_scope(user)]);
     record_recovery_codes(cx, &request.send(send).await?);
     Ok(())
 }
