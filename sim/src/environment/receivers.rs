@@ -23,6 +23,8 @@ const THROTTLE_MS: u64 = 25_000;
 const THROTTLE_REPLICATION_MS: u64 = 1_000;
 /// Allows for the rounding of times, and for the difference between two nodes' clocks.
 const THROTTLE_TOLERANCE_MS: u64 = 100;
+/// A [`Delay`] outlasts the wait of the next sender, and ends before the request times out.
+const DELAY_MS: u64 = 14_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReceiverFault {
@@ -62,12 +64,25 @@ pub(crate) enum Throttle {
     Announced { node: usize, at_ms: u64 },
 }
 
+/// The part of one exchange that takes so long that another node takes over meanwhile.
+#[derive(Clone, Copy)]
+pub(crate) enum Delay {
+    /// The receiver applies the write after those of the next sender.
+    Request,
+    /// The receiver applies the write at once, but its sender records the outcome after the next sender.
+    Response,
+    /// The response to a read, so that the sender's state changes between two requests of one attempt.
+    Read,
+}
+
 /// A request that created an account or made it active again.
 pub(crate) struct Activation {
     pub node: usize,
     pub sent_ms: u64,
     pub host: String,
     pub user: String,
+    /// The account's external ID.
+    pub sub: String,
 }
 
 #[derive(Default)]
@@ -83,6 +98,8 @@ pub(crate) struct ReceiverState {
     pub activations: Vec<Activation>,
     /// By host, the limit that its next request starts, or has started.
     pub throttles: BTreeMap<String, Throttle>,
+    /// By host, the delay of its next write or read.
+    pub delays: BTreeMap<String, Delay>,
     /// Whether the plan gives no further cause for activating an account.
     pub forbids_activations: bool,
     /// The IDs of the events that the plan gives no cause to send again.
@@ -116,9 +133,12 @@ impl Receivers {
         let applies = |it: &&Outage| it.host == host && at_ms < it.until_ms && rng.permille(it.permille);
         let fault = self.state().outages.iter().rfind(applies).map(|outage| outage.fault);
         let fault = if self.state().blocked_sender == Some(node) { Some(ReceiverFault::Unreachable) } else { fault };
-        let delays_ms = match fault {
-            Some(ReceiverFault::Slow(max_ms)) => [0, 1].map(|way| rng.at(way).between(LATENCY_MS, max_ms)),
-            Some(ReceiverFault::Silent) => [LATENCY_MS, SILENCE_MS],
+        let delay = self.state().take_delay(host, request);
+        let delays_ms = match (delay, fault) {
+            (Some(Delay::Request), _) => [DELAY_MS, LATENCY_MS],
+            (Some(Delay::Response | Delay::Read), _) => [LATENCY_MS, DELAY_MS],
+            (None, Some(ReceiverFault::Slow(max_ms))) => [0, 1].map(|way| rng.at(way).between(LATENCY_MS, max_ms)),
+            (None, Some(ReceiverFault::Silent)) => [LATENCY_MS, SILENCE_MS],
             _ => [LATENCY_MS; 2],
         };
         tokio::time::sleep(Duration::from_millis(delays_ms[0])).await;
@@ -149,6 +169,12 @@ impl ReceiverState {
         events.chain(app).collect()
     }
 
+    /// Removes the host's delay if it applies to this request.
+    fn take_delay(&mut self, host: &str, request: &OutboundRequest) -> Option<Delay> {
+        let is_for_read = matches!(self.delays.get(host)?, Delay::Read);
+        if is_for_read == (request.method == "GET") { self.delays.remove(host) } else { None }
+    }
+
     /// The response of a host whose rate limit is in force. A request that ignores the limit is a violation.
     fn throttle(&mut self, sender: usize, sent_ms: u64, host: &str) -> Option<OutboundResponse> {
         let throttle = self.throttles.get_mut(host)?;
@@ -177,7 +203,8 @@ impl ReceiverState {
         let (before, response) = (active(app), app.respond(request));
         for id in active(app).difference(&before) {
             let user = text(&app.users.by_id[id]["userName"]).to_owned();
-            self.activations.push(Activation { node, sent_ms, host: host.to_owned(), user });
+            let sub = text(&app.users.by_id[id]["externalId"]).to_owned();
+            self.activations.push(Activation { node, sent_ms, host: host.to_owned(), user, sub });
         }
         response
     }

@@ -16,11 +16,12 @@ use symbolon_core::wire::audit_copy::AuditKey;
 use super::Workload;
 use super::deleted_apps::DeletedApps;
 use super::deprovisioning::NodeReport;
+use super::lost_access::LostAccess;
 use super::model::{Model, ModeledNode};
 use super::population::{DIRECTORY_USER, STAFF, is_approved, is_locked};
 use crate::environment::receivers::{Receivers, host_of};
 use crate::environment::scim_app::{ScimApp, text};
-use crate::observation::{DiskContinuity, Observation, RecoveryStep};
+use crate::observation::{DiskContinuity, Moment, Observation, RecoveryStep};
 
 /// The names of the accounts that an app had before provisioning begin with this.
 pub(crate) const UNMANAGED_PREFIX: &str = "unmanaged";
@@ -37,6 +38,7 @@ pub(crate) struct Integrations {
     /// The client ID and the name of each unmanaged account that the operator has dismissed.
     pub dismissed_accounts: BTreeSet<(String, String)>,
     pub deleted_apps: DeletedApps,
+    pub lost_access: LostAccess,
     pub source_token: String,
     /// The IDs that the source has received for each user or group, and the names that it has tried to delete.
     pub source_ids: BTreeMap<&'static str, Vec<String>>,
@@ -67,14 +69,22 @@ pub(crate) struct Leftover {
 }
 
 impl Model {
-    pub(crate) fn observe_integrations(&mut self, node: usize, observation: &Observation<'_>) {
+    pub(crate) fn observe_integrations(
+        &mut self,
+        Moment { node, at_ms, .. }: Moment<'_>,
+        observation: &Observation<'_>,
+    ) {
         match observation {
             Observation::Booted { disk: DiskContinuity::Broken, .. } => {
                 self.integrations.lost_disks += 1;
+                self.integrations.lost_access.forget(node);
                 self.integrations.audit_counts.retain(|(owner, _), _| *owner != node);
             }
             Observation::Recovery(RecoveryStep::Accepting) => self.integrations.has_accepted_database = true,
-            Observation::Published { before, after, .. } => self.integrations.deleted_apps.observe(before, after),
+            Observation::Published { before, after, .. } => {
+                self.integrations.deleted_apps.observe(before, after);
+                self.integrations.lost_access.observe(node, at_ms, after);
+            }
             Observation::Durable(rows) => {
                 self.count_audit_entries(node, rows);
                 for webhook in self.nodes[node].view.iter().flat_map(|view| view.webhooks()) {
@@ -158,6 +168,25 @@ pub(crate) fn is_in_staff(app: &ScimApp, account: &Value) -> bool {
 }
 
 impl ExpectedAccess {
+    /// Describes an admitted user whose account is missing, deactivated or outdated.
+    pub fn find_missing(&self, view: &View, app: &ScimApp) -> Option<String> {
+        self.admitted.iter().filter(|(_, user)| self.uncertain != Some(user.as_str())).find_map(|(sub, user)| {
+            let is_taken = app.users.find("userName", user).iter().any(|it| it["externalId"] != *sub);
+            let full_name = view.user(user)?.profile.name.as_deref();
+            let problem = match app.users.find("externalId", sub)[..] {
+                // A new user never gets the account of a former user with the same name.
+                _ if is_taken => return None,
+                [] => "has no account",
+                [account] if account["active"] != true => "has a deactivated account",
+                [account] if view.is_member(user, STAFF) && !is_in_staff(app, account) => "is missing from staff",
+                [account] if full_name.is_some_and(|it| account["displayName"] != it) => "has an outdated name",
+                [_] => return None,
+                _ => "has several accounts",
+            };
+            Some(format!("{user} {problem}"))
+        })
+    }
+
     pub fn leftovers(&self, view: &View, app: &ScimApp) -> Vec<Leftover> {
         Vec::from_iter(app.users.by_id.iter().filter_map(|(id, account)| {
             let name = text(&account["userName"]);

@@ -20,6 +20,7 @@ mod factor_conflicts;
 pub(crate) mod fields;
 pub(crate) mod integrations;
 mod knowledge;
+pub(crate) mod lost_access;
 pub(crate) mod model;
 pub(crate) mod operations;
 pub(crate) mod population;
@@ -78,7 +79,7 @@ impl Workload {
     /// Updates the model with an event of a node.
     pub(crate) fn observe(&self, moment: Moment<'_>, observation: &Observation<'_>) {
         self.model().observe(moment, observation);
-        self.model().observe_integrations(moment.node, observation);
+        self.model().observe_integrations(moment, observation);
         operations::observe_recovery(&mut self.model(), moment, observation);
     }
 

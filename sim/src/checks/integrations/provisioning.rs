@@ -5,16 +5,14 @@
 //! not apply if every node that recorded an account may have lost its disk. If more than ten users lack access, the
 //! operator approves held removals once.
 
-use symbolon_core::state::View;
 use symbolon_core::time::Now;
 
 use crate::checks::{Evidence, Invariant, OnlyIn, Violation};
 use crate::environment::receivers::host_of;
 use crate::environment::scim_app::{ScimApp, text};
 use crate::plan::Plan;
-use crate::workload::integrations::{ExpectedAccess, Leftover, UNMANAGED_PREFIX, is_in_staff};
+use crate::workload::integrations::{Leftover, UNMANAGED_PREFIX, is_in_staff};
 use crate::workload::model::Model;
-use crate::workload::population::STAFF;
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "provisioning",
@@ -44,7 +42,7 @@ fn find_wrong_account(model: &Model, plan: &Plan, node: usize, now: Now) -> Opti
         let excess = access.leftovers(&view, app).first().map(Leftover::describe);
         // While a member is missing, granting access can require an approval.
         let is_complete = plan.heals.is_empty() && !model.integrations.has_accepted_database;
-        let missing = find_missing_access(&view, app, &access).filter(|_| is_complete);
+        let missing = access.find_missing(&view, app).filter(|_| is_complete);
         excess.or_else(|| find_harmed_account(app)).or(missing).map(|problem| format!("at {host}, {problem}"))
     })
 }
@@ -83,22 +81,4 @@ fn find_harmed_account(app: &ScimApp) -> Option<String> {
     let mut own = app.users.by_id.values().filter(|it| text(&it["userName"]).starts_with(UNMANAGED_PREFIX));
     let account = own.find(|it| it["active"] != true || is_in_staff(app, it))?;
     Some(format!("the account {} was changed, although it belongs to no user", text(&account["userName"])))
-}
-
-fn find_missing_access(view: &View, app: &ScimApp, access: &ExpectedAccess) -> Option<String> {
-    access.admitted.iter().filter(|(_, user)| access.uncertain != Some(user.as_str())).find_map(|(sub, user)| {
-        let is_taken = app.users.find("userName", user).iter().any(|it| it["externalId"] != *sub);
-        let full_name = view.user(user)?.profile.name.as_deref();
-        let problem = match app.users.find("externalId", sub)[..] {
-            // A new user never gets the account of a former user with the same name.
-            _ if is_taken => return None,
-            [] => "has no account",
-            [account] if account["active"] != true => "has a deactivated account",
-            [account] if view.is_member(user, STAFF) && !is_in_staff(app, account) => "is missing from staff",
-            [account] if full_name.is_some_and(|it| account["displayName"] != it) => "has an outdated name",
-            [_] => return None,
-            _ => "has several accounts",
-        };
-        Some(format!("{user} {problem}"))
-    })
 }
