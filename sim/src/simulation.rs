@@ -17,10 +17,11 @@ use crate::coverage::Situation;
 use crate::generators::{
     branch_plan, generate, generate_admin_race, generate_audit_transfer, generate_candidate,
     generate_code_redemptions, generate_deliveries, generate_fault_pairs, generate_idle_partition,
-    generate_integrations, generate_key_rotation, generate_key_stages, generate_late_results, generate_mixed,
-    generate_operator_commands, generate_promise, generate_race, generate_recoveries, generate_replacements,
-    generate_sequences, generate_with_load, runs_audit_transfer, runs_fault_pairs, runs_promise, with_aimed_faults,
-    with_revocation, with_stalled_disk, with_timers_of_seed, with_variations,
+    generate_integrations, generate_key_rotation, generate_key_stages, generate_late_results, generate_lookups,
+    generate_mixed, generate_operator_commands, generate_partial_changes, generate_promise, generate_race,
+    generate_recoveries, generate_replacements, generate_sequences, generate_with_load, runs_audit_transfer,
+    runs_fault_pairs, runs_promise, with_aimed_faults, with_revocation, with_stalled_disk, with_timers_of_seed,
+    with_variations,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
@@ -166,7 +167,7 @@ impl symbolon_engine::World for Simulation {
     fn draw(&self, seed: u64) -> Plan {
         let (family, generate) = self.family(seed);
         let plan = generate(seed, self.world == SimulationMode::Turmoil);
-        let is_scripted = [LATE_RESULTS, KEY_STAGES].contains(&family);
+        let is_scripted = [LATE_RESULTS, LOOKUPS, PARTIAL_CHANGES, KEY_STAGES].contains(&family);
         if is_scripted || runs_fault_pairs(seed, self.world == SimulationMode::Turmoil) {
             // Any further fault would separate a pair, or change the outcome that a script expects.
             return Plan { origin: self.origin(), ..plan };
@@ -264,6 +265,8 @@ impl symbolon_engine::World for Simulation {
 type Generator = fn(u64, bool) -> Plan;
 
 const OPERATOR_COMMANDS: &str = "an operator's commands, each followed by a fault";
+const LOOKUPS: &str = "lookups of objects that a peer has just created";
+const PARTIAL_CHANGES: &str = "credentials that are issued amid a revocation";
 const LATE_RESULTS: &str = "results of rounds that arrive after a gap";
 const KEY_STAGES: &str = "changes of membership amid key rotations";
 
@@ -307,6 +310,10 @@ impl Simulation {
                 (KEY_STAGES, |seed, _| generate_key_stages(seed))
             }
             SimulationMode::Turmoil if seed % 200 == 83 => (KEY_STAGES, |seed, _| generate_key_stages(seed)),
+            SimulationMode::Core if matches!(seed % 200, 90 | 190) => (LOOKUPS, |seed, _| generate_lookups(seed)),
+            SimulationMode::Core if matches!(seed % 200, 130 | 150 | 170) => {
+                (PARTIAL_CHANGES, |seed, _| generate_partial_changes(seed))
+            }
             SimulationMode::Core => ("random requests and faults", |seed, is_turmoil| {
                 with_timers_of_seed(with_stalled_disk(generate(seed)), is_turmoil)
             }),

@@ -16,9 +16,14 @@ impl Script {
         Script { plan, recovery_ms }
     }
 
-    /// Adds a step that must succeed, and that the plan awaits.
+    /// Adds a step that the plan awaits. It must succeed, unless the plan is lenient.
     pub(super) fn run(&mut self, node: u64, action: impl Into<StepAction>) {
         self.add(PlanItem::Step(Step { at: None, ..step(0, node, action.into()) }));
+    }
+
+    /// Adds a step that the node must reject, and that the plan awaits.
+    pub(super) fn refuse(&mut self, node: u64, action: impl Into<StepAction>) {
+        self.add(PlanItem::Step(Step { at: None, refused: true, ..step(0, node, action.into()) }));
     }
 
     /// Adds a step that may fail, and that the plan does not await. It starts at once, because its time has passed.

@@ -72,6 +72,11 @@ fn check_settings(plan: &Plan) -> Result<(), (String, String)> {
     plan.faults.validation_error().map_or(Ok(()), Err)
 }
 
+/// Whether a step deletes this client, so that another may create it again.
+fn deletes_client(plan: &Plan, name: &str) -> bool {
+    plan.steps().any(|step| matches!(&step.verb, StepAction::DeleteClient(delete) if delete.client == name))
+}
+
 fn require_node(plan: &Plan, name: &str) -> Result<(), String> {
     let known = || format!("unknown node `{name}`; the nodes are {}", plan.nodes.join(", "));
     plan.node_index(name).map(drop).ok_or_else(known)
@@ -140,7 +145,8 @@ impl<'p> KnownNames<'p> {
             NameRef::Port => Ok(()),
             NameRef::Needs(kind, name) => self.require_object(kind, name),
             NameRef::Makes(kind, name) => {
-                if !self.objects.insert((kind, name.clone())) && kind == "client" && !self.plan.forgiving {
+                let is_repeated = !self.objects.insert((kind, name.clone()));
+                if is_repeated && kind == "client" && !self.plan.forgiving && !deletes_client(self.plan, &name) {
                     return Err(format!("an earlier step already creates the client `{name}`; use a different name"));
                 }
                 Ok(())
