@@ -377,10 +377,8 @@ impl TurmoilWorld {
             self.run.anchors.observe(node, &observation);
             self.run.observe_convergence(at_ms, node, &observation);
             self.run.serving.observe(at_ms, node, &observation);
-            self.run.checks.observe(
-                Moment { at_ms, node, plan: &self.run.plan, conditions: &self.run.conditions },
-                &observation,
-            );
+            let moment = Moment { at_ms, node, plan: &self.run.plan, conditions: &self.run.conditions };
+            self.run.checks.observe(moment, &observation);
             if let TraceEvent::Published { after, .. } = &what {
                 scheduler::check_period(self, node, after);
             }
