@@ -16,11 +16,8 @@ const CORE_ROOT: &str = "core/src/lib.rs";
 const SWITCH_FILE: &str = "core/src/mutation_switch.rs";
 /// The lines that make the switches available to the core and to the crates above it.
 const SWITCH_MODULE: &str = "extern crate self as symbolon_core;\n/// The switches.\npub mod mutation_switch;\n";
-/// Optimizing these packages would take longer than it saves.
-const UNOPTIMIZED_PACKAGES: [&str; 6] =
-    ["symbolon-api", "symbolon-console", "symbolon-http", "symbolon-import", "symbolon-node", "symbolon-recipes"];
-const OPTIMIZED_PACKAGES: [&str; 5] =
-    ["symbolon-base", "symbolon-core", "symbolon-engine", "symbolon-server", "symbolon-sim"];
+/// The authorization tests need these packages, but spend little time in them.
+const UNOPTIMIZED_PACKAGES: [&str; 3] = ["symbolon-core-tests", "symbolon-import", "symbolon-node"];
 
 /// A program of the mutated build.
 pub struct Program {
@@ -154,33 +151,24 @@ impl Scratch {
     /// Returns whether the build succeeded, and Cargo's messages.
     fn run_cargo(&self) -> Result<(bool, Vec<Value>)> {
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
-        cargo.args(["build", "--locked", "--release", "--message-format=json"]);
+        cargo.args([
+            "build",
+            "--locked",
+            "--profile=sim",
+            "--config=profile.sim.incremental=true",
+            "--message-format=json",
+        ]);
         match self.area {
             Area::Distributed => cargo.args(["-p", "symbolon-sim", "--bin", "symbolon-sim"]),
             Area::Authorization => cargo
                 .args(["--workspace", "--bins", "--test", "core", "--test", "node"])
-                .args(package_setting("symbolon-core-tests", "opt-level=0")),
+                .args(UNOPTIMIZED_PACKAGES.map(|name| format!("--config=profile.sim.package.{name}.opt-level=0"))),
         };
-
-        for package in UNOPTIMIZED_PACKAGES {
-            cargo.args(package_setting(package, "opt-level=0"));
-        }
-        for package in OPTIMIZED_PACKAGES {
-            cargo.args(package_setting(package, "opt-level=2"));
-            cargo.args(package_setting(package, "incremental=true"));
-        }
-        // As in `make test`, the core checks its own invariants.
-        cargo.args(package_setting("symbolon-core", "debug-assertions=true"));
-        cargo.args(package_setting("libsqlite3-sys", "opt-level=1"));
 
         cargo.current_dir(self.source_dir()).env("CARGO_TARGET_DIR", self.dir.join("build"));
         let output = cargo.stderr(Stdio::inherit()).output().context("cannot run cargo")?;
         Ok((output.status.success(), crate::json_lines(&output.stdout).collect()))
     }
-}
-
-fn package_setting(package: &str, setting: &str) -> [String; 2] {
-    ["--config".to_owned(), format!("profile.release.package.{package}.{setting}")]
 }
 
 fn program(message: &Value) -> Option<Program> {
