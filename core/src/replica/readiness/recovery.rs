@@ -94,6 +94,20 @@ impl Replica {
         is_marked || self.journal.durable().is_recovering()
     }
 
+    /// Revokes the keys that only this database contained, in the write that stores another node's acceptance. After a
+    /// restart, that acceptance would look like part of the backup.
+    pub(in crate::replica) fn apply_received_acceptance(&mut self) {
+        let view = self.journal.head();
+        let is_superseded =
+            |keys: &RestoredKeys| view.is_revoked_by_cutoff(&[CutoffSubject::Acceptance], &keys.acceptances);
+        let Some(keys) = self.recovery.restored_keys().filter(|keys| is_superseded(keys)).cloned() else { return };
+
+        self.revoke_keys(&keys);
+        if self.recovery.recovery_mark() == Some(RecoveryMark::Restored) {
+            self.hold_provisioning();
+        }
+    }
+
     /// Clears the mark and imports the users file, once an unmarked peer has confirmed this node's state.
     pub(in crate::replica) fn advance_recovery(&mut self) {
         let Some(since) = self.recovery.awaiting_confirmation_since() else { return };

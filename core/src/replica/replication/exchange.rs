@@ -279,6 +279,9 @@ impl Replica {
         let entry_count = received.arrivals.len();
         let cursor = self.journal.head().entries.arrivals_end();
         self.merge_entries(from, received.arrivals);
+        if self.journal.head().entries.arrivals_end() > cursor {
+            self.apply_received_acceptance();
+        }
         // A backlog begins with entries that this node has. But requests over a one-way link only repeat each other.
         if is_backlog && (is_reply || self.journal.head().entries.arrivals_end() > cursor) {
             self.record_for_catch_up(from, WaitEvent::Entries(entry_count));

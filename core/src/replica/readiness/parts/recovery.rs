@@ -40,6 +40,7 @@ struct MemberCheck {
 }
 
 /// The keys that an unconfirmed database contained when this process started.
+#[derive(Clone)]
 pub(crate) struct RestoredKeys {
     /// The acceptances that the database contained.
     pub acceptances: KnownCutoffs,
@@ -161,6 +162,11 @@ impl RecoveryState {
         (self.mark, self.member_check) = (None, None);
         self.is_record_dirty |= std::mem::take(&mut self.import_record.is_joining);
         self.restored_keys.take()
+    }
+
+    /// The keys that an unconfirmed database contained at boot.
+    pub(crate) fn restored_keys(&self) -> Option<&RestoredKeys> {
+        self.restored_keys.as_ref()
     }
 
     /// Remembers the keys of an unconfirmed database, before anything is merged into it.
