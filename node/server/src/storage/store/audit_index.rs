@@ -142,11 +142,14 @@ pub(super) fn read_spans(connection: &Connection) -> rusqlite::Result<Vec<RowSpa
 /// does a bounded amount of work, and returns true if more may remain.
 pub(super) fn maintain_index(connection: &Connection, max_rows: i64) -> rusqlite::Result<bool> {
     let mut spans = read_spans(connection)?;
+    // An eviction clears its block's summary, but the block's rows of other kinds are still the oldest of theirs.
+    let summaries = spans.clone();
     // Replicated entries are deleted by age instead.
     for kind in [AuditEntryKind::Routine, AuditEntryKind::Change, AuditEntryKind::Receipt] {
-        let mut excess = spans.iter().map(|span| span.count(kind)).sum::<i64>() - max_rows;
-        for span in spans.iter_mut().filter(|span| span.count(kind) > 0).take(MAX_BLOCKS_PER_PASS) {
-            excess -= span.count(kind);
+        let counts = summaries.iter().map(|span| span.count(kind));
+        let mut excess = counts.clone().sum::<i64>() - max_rows;
+        for (span, count) in spans.iter_mut().zip(counts).filter(|(_, count)| *count > 0).take(MAX_BLOCKS_PER_PASS) {
+            excess -= count;
             if excess < 0 {
                 break;
             }
