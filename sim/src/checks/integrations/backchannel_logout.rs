@@ -115,6 +115,40 @@ impl BackchannelLogoutCheck {
         Ok(())
     }
 
+    /// The record of a sign-in can arrive before the change that gave the user access. A sender that has only changes
+    /// which the sign-in's node had too cannot know of a later loss of access, so it must wait.
+    fn check_stale_senders(&self, end: &RunEnd<'_>, log: &CallLog, visit: &Visit<'_>) -> Result<()> {
+        let Visit { app, user, .. } = *visit;
+        let cookie = &visit.code.session.cookie;
+        let first = log.codes().find(|code| code.client.id == app && code.session.cookie == *cookie);
+        let Some(LoggedCall { before: Some(issuer), asked_ms, .. }) = first.map(|code| code.logged) else {
+            return Ok(());
+        };
+
+        let is_stale = |view: &View| {
+            let vector = view.cells.vector();
+            // The issuer may have forgotten a removal that the sender lacks.
+            issuer.cells.vector().covers(vector)
+                && vector.covers(issuer.cells.floor())
+                && issuer.may_use(user, app).is_ok()
+                && is_denied(view, user, app)
+        };
+        let is_early = |it: &&Delivery| it.at_ms >= *asked_ms && it.sender_view.as_deref().is_some_and(is_stale);
+        let Some(early) = self.deliveries.get(&visit.session()).into_iter().flatten().find(is_early) else {
+            return Ok(());
+        };
+
+        let is_open = log.find_logout(visit.code.session).is_none()
+            && log.no_disk_lost()
+            && self.clocks_span_less_than(MIN_RETRY_MS)
+            && end.nodes.iter().any(|one| one.node == early.sender && one.accepts_session(visit.code.session));
+        if is_open {
+            let sender = end.name(early.sender);
+            bail!("{sender} ends a session of user {user} in an app, because it has not received their access yet");
+        }
+        Ok(())
+    }
+
     /// Expects the tokens for a visit that the cluster has recorded. `view` is the state on which the nodes agree.
     fn expect_logouts(&mut self, end: &RunEnd<'_>, log: &CallLog, view: &View, visit: &Visit<'_>) {
         let Visit { app, user, .. } = *visit;
@@ -225,6 +259,7 @@ impl Check for BackchannelLogoutCheck {
         let Some(agreed) = end.nodes.first().filter(|_| end.converged_ms.is_some()) else { return Ok(()) };
         let visits = latest_visits(log);
         visits.iter().try_for_each(|visit| self.check_open_session(end, log, visit))?;
+        visits.iter().try_for_each(|visit| self.check_stale_senders(end, log, visit))?;
 
         let has_rejections = end.plan.steps().any(|step| matches!(&step.verb, StepAction::AppDown(it) if it.rejects));
         if has_rejections && !self.clocks_span_less_than(MIN_RETRY_MS) {
