@@ -55,6 +55,14 @@ pub(crate) struct WebhookReceiver {
     pub keys: Vec<Vec<u8>>,
     /// By `webhook-id`.
     pub bodies: BTreeMap<String, String>,
+    /// The first request with each ID, in order.
+    pub arrivals: Vec<EventArrival>,
+}
+
+pub(crate) struct EventArrival {
+    pub id: String,
+    pub sender: usize,
+    pub sent_ms: u64,
 }
 
 /// A rate limit of one receiver, which its `Retry-After` announces to the first sender.
@@ -153,7 +161,7 @@ impl Receivers {
                 OutboundResponse { retry_after: Some(RetryAfter::Delay(delay)), ..status(429) }
             }
             _ if host.ends_with(".scim.example") => self.state().serve_scim(node, at_ms, request),
-            _ if host.ends_with(".hooks.example") => self.state().receive_event(node, request),
+            _ if host.ends_with(".hooks.example") => self.state().receive_event(node, at_ms, request),
             _ => return Err("the host does not exist".into()),
         };
         tokio::time::sleep(Duration::from_millis(delays_ms[1])).await;
@@ -209,7 +217,7 @@ impl ReceiverState {
         response
     }
 
-    fn receive_event(&mut self, node: usize, request: &OutboundRequest) -> OutboundResponse {
+    fn receive_event(&mut self, node: usize, sent_ms: u64, request: &OutboundRequest) -> OutboundResponse {
         if let Some(code) = request.url.split_once("/status/").and_then(|(_, code)| code.parse().ok()) {
             return status(code);
         }
@@ -226,6 +234,9 @@ impl ReceiverState {
         }
         if self.settled_events.contains(id) {
             self.violation.get_or_insert((node, "a webhook event is sent again, long after its delivery"));
+        }
+        if !receiver.bodies.contains_key(id) {
+            receiver.arrivals.push(EventArrival { id: id.to_owned(), sender: node, sent_ms });
         }
         if *receiver.bodies.entry(id.to_owned()).or_insert_with(|| body.to_string()) != body {
             self.violation.get_or_insert((node, "two webhook requests have the same ID but different bodies"));

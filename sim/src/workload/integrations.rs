@@ -68,6 +68,26 @@ pub(crate) struct Leftover {
     pub is_active: bool,
 }
 
+impl Integrations {
+    /// Describes a selected event that a receiver lacks, among the audit entries that `is_required` accepts.
+    pub(crate) fn find_missing_event(&self, view: &View, is_required: impl Fn(&AuditKey) -> bool) -> Option<String> {
+        let receivers = self.receivers.state();
+        view.webhooks().filter(|webhook| !webhook.is_paused).find_map(|webhook| {
+            let host = host_of(&webhook.url);
+            // A procedure's receiver has no keys, and may reject events.
+            let bodies = &receivers.webhooks.get(host).filter(|it| !it.keys.is_empty())?.bodies;
+            let (_, entry) = self.events.get(host)?.iter().find(|(key, entry)| {
+                // A filter from a concurrent edit can arrive between a failed attempt and its retry.
+                is_selected(&webhook, entry)
+                    && is_required(key)
+                    && entry.entry_id.as_ref().is_some_and(|id| !bodies.contains_key(id))
+            })?;
+            let author = entry.origin_name.as_deref().unwrap_or_default();
+            Some(format!("{host} has not received the event of {} on {author}", entry.action))
+        })
+    }
+}
+
 impl Model {
     pub(crate) fn observe_integrations(
         &mut self,
@@ -142,7 +162,7 @@ impl Model {
 }
 
 /// Whether a webhook's filter selects an entry. The workload's only filter is `user.*`.
-pub(crate) fn is_selected(webhook: &Webhook, entry: &AuditEntry) -> bool {
+fn is_selected(webhook: &Webhook, entry: &AuditEntry) -> bool {
     webhook.events.is_empty() || entry.changes.iter().any(|it| it.object.starts_with("users/"))
 }
 

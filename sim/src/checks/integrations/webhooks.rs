@@ -7,8 +7,6 @@ use symbolon_core::state::View;
 use symbolon_core::wire::audit_copy::AuditKey;
 
 use crate::checks::{Evidence, Invariant, OnlyIn, Violation};
-use crate::environment::receivers::host_of;
-use crate::workload::integrations::is_selected;
 use crate::workload::model::Model;
 
 pub(crate) static INVARIANT: Invariant = Invariant {
@@ -28,18 +26,6 @@ pub(crate) fn check_requests(model: &Model) -> Result<(), Violation> {
 }
 
 pub(super) fn find_missing_event(model: &Model, view: &View, log: &[AuditKey]) -> Option<Violation> {
-    let receivers = model.integrations.receivers.state();
-    view.webhooks().filter(|webhook| !webhook.is_paused).find_map(|webhook| {
-        let host = host_of(&webhook.url);
-        // A procedure's receiver has no keys, and may reject events.
-        let bodies = &receivers.webhooks.get(host).filter(|it| !it.keys.is_empty())?.bodies;
-        let (_, entry) = model.integrations.events.get(host)?.iter().find(|(key, entry)| {
-            // A filter from a concurrent edit can arrive between a failed attempt and its retry.
-            is_selected(&webhook, entry)
-                && log.iter().any(|it| it.1 == key.1)
-                && entry.entry_id.as_ref().is_some_and(|id| !bodies.contains_key(id))
-        })?;
-        let author = entry.origin_name.as_deref().unwrap_or_default();
-        Some(INVARIANT.violation(format!("{host} has not received the event of {} on {author}", entry.action)))
-    })
+    let problem = model.integrations.find_missing_event(view, |key| log.iter().any(|it| it.1 == key.1))?;
+    Some(INVARIANT.violation(problem))
 }

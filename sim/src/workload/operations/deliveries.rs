@@ -2,15 +2,10 @@
 //!
 //! They allow for no faults, so the scenario must inject none that would excuse the node.
 
-use super::integrations::{call, or_skip, receiver_urls};
+use super::integrations::{or_skip, receiver_urls};
 use super::*;
-use crate::environment::receivers::{Delay, Throttle, host_of};
-use crate::workload::deprovisioning::items;
+use crate::environment::receivers::{Delay, Outage, ReceiverFault, Throttle, host_of};
 use crate::workload::integrations::Leftover;
-
-const ALARM_HOST: &str = "alarms.hooks.example";
-/// The alarm that a node sends about a stopped peer.
-const ALARM: &str = "node_unreachable";
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("throttle-receivers", 1, "each receiver answers its next request with Retry-After", |cx| {
@@ -37,13 +32,16 @@ pub(super) const OPERATIONS: &[Operation] = &[
         Box::pin(async { require_accounts(cx) })
     })
     .over_http(),
-    operation("connect-alarms", 1, "CALLER sends alarms to a webhook", |cx| Box::pin(connect_alarms(cx))).over_http(),
-    operation("require-alarm", 1, "the webhook must have been notified of an unreachable node", |cx| {
-        Box::pin(async { require_notices(cx, &["alarm.raised"]) })
+    operation("require-events", 1, "each webhook must have received all selected events", |cx| {
+        Box::pin(async { require_events(cx) })
     })
     .over_http(),
-    operation("require-alarm-end", 1, "the webhook must have been notified of that node's return", |cx| {
-        Box::pin(async { require_notices(cx, &["alarm.cleared", "alarm.raised"]) })
+    operation("stop-receivers", 1, "all receivers of outbound requests refuse them from now on", |cx| {
+        Box::pin(async { stop_receivers(cx) })
+    })
+    .over_http(),
+    operation("start-receivers", 1, "all receivers of outbound requests accept them again", |cx| {
+        Box::pin(async { start_receivers(cx) })
     })
     .over_http(),
 ];
@@ -88,23 +86,25 @@ fn require_accounts(cx: &Client) -> Outcome {
     Ok(())
 }
 
-async fn connect_alarms(cx: &Client) -> Outcome {
-    let admin = cx.admin().await?;
-    call(&admin, "PATCH settings/notifications".to_owned(), json!({ "values": { "delay_seconds": 2 } })).await?;
-
-    let values = json!({ "url": format!("https://{ALARM_HOST}/alarms"), "send": "alarms" });
-    call(&admin, "PUT settings/webhook.alarms".to_owned(), json!({ "values": values })).await.map(drop)
+/// Unlike the check after the faults, this requires the events while a fault still keeps a sender from working.
+fn require_events(cx: &Client) -> Outcome {
+    let view = cx.snapshot().view;
+    let problem = cx.workload.model().integrations.find_missing_event(&view, |_| true);
+    verify(problem.is_none(), &problem.unwrap_or_default())
 }
 
-/// Requires exactly one event of each of these types, which are in alphabetical order.
-fn require_notices(cx: &Client, expected: &[&str]) -> Outcome {
-    let receivers = cx.workload.receivers();
-    let state = receivers.state();
-    let bodies = state.webhooks.get(ALARM_HOST).into_iter().flat_map(|it| it.bodies.values());
-    let messages = Vec::from_iter(bodies.filter_map(|body| serde_json::from_str::<Value>(body).ok()));
+fn stop_receivers(cx: &Client) -> Outcome {
+    let outages = receiver_urls(cx).into_iter().map(|url| Outage {
+        host: host_of(&url).to_owned(),
+        fault: ReceiverFault::Unreachable,
+        permille: 1000,
+        until_ms: u64::MAX,
+    });
+    cx.workload.receivers().state().outages.extend(outages);
+    Ok(())
+}
 
-    let events = messages.iter().flat_map(|message| items(&message["data"]["events"]));
-    let mut types = Vec::from_iter(events.filter(|it| it["subject"] == ALARM).filter_map(|it| it["type"].as_str()));
-    types.sort_unstable();
-    verify(types == expected, &format!("the webhook has received {types:?} for {ALARM}, instead of {expected:?}"))
+fn start_receivers(cx: &Client) -> Outcome {
+    cx.workload.receivers().state().outages.clear();
+    Ok(())
 }

@@ -31,6 +31,7 @@ mod ldap;
 mod links;
 mod logout_hints;
 mod lost_updates;
+mod notifications;
 mod oauth;
 mod oauth_flows;
 mod password_login;
@@ -189,6 +190,7 @@ impl Operation {
             .chain(continued_use::OPERATIONS)
             .chain(deliveries::OPERATIONS)
             .chain(deprovisioning::OPERATIONS)
+            .chain(notifications::OPERATIONS)
             .chain(procedures::INTEGRATIONS)
             .chain(quota::OPERATIONS)
             .chain(Operation::for_repeated_forms())
