@@ -96,7 +96,7 @@ impl RequestedRevocations {
             return Ok(());
         }
 
-        let is_superseded = before.is_recovering() && !after.is_recovering() && has_new_acceptance(booted, after);
+        let is_superseded = before.is_recovering() && has_new_acceptance(booted, after);
         let revokes_everything = self.is_in_progress(moment, Command::RevokeEverything);
         let has_workload_begun = self.has_workload_begun;
         let mut require = |has_cause: bool, what: &str| {
