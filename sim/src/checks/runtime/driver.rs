@@ -1,5 +1,6 @@
 //! The invariant `driver`: each effect of a replica reaches its port, and each result of a port reaches the replica,
-//! once, unchanged and at once. The replica is woken by its deadline, and readers see its latest view.
+//! once, unchanged and at once. The replica is woken by its deadline, it learns when a large transaction progresses,
+//! and readers see its latest view.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -35,6 +36,14 @@ pub enum PortEvent {
     Returned { frame: u64, result: ExchangeResult },
     Probed(Destination),
     ProbeAnswered { peer: NodeId, asked_ms: u64 },
+}
+
+/// The store's progress counter when the replica received an event.
+#[derive(Clone, Copy, Default)]
+pub struct StoreProgress {
+    pub counter: u64,
+    /// Whether the event reports progress.
+    pub is_reported: bool,
 }
 
 /// Something that the driver must pass on.
@@ -78,6 +87,8 @@ pub struct DriverCheck {
     /// After a failure of the store, readers keep the former view until the first write is durable.
     has_durable_write: bool,
     published: Option<Arc<View>>,
+    /// The store's progress counter at the latest report.
+    reported_progress: u64,
     verdicts: u64,
 }
 
@@ -121,6 +132,23 @@ impl DriverCheck {
                 Effect::Publish(view) if self.has_durable_write => self.published = Some(view.clone()),
                 _ => {}
             }
+        }
+        Ok(())
+    }
+
+    /// A report postpones the commit timeout. So a false one hides a stalled disk, and without one, a large transaction
+    /// counts as stalled.
+    ///
+    /// # Errors
+    /// If a report has no cause, or another event overtakes one that is due.
+    pub fn check_progress(&mut self, at_ms: u64, progress: StoreProgress) -> Result<()> {
+        let has_progressed = progress.counter != self.reported_progress;
+        if progress.is_reported {
+            ensure!(has_progressed, "the replica was notified of progress that the store has not made");
+            self.reported_progress = progress.counter;
+            self.verdicts += 1;
+        } else if self.suspended_ms < at_ms {
+            ensure!(!has_progressed, "the replica was not notified of the progress of a large transaction");
         }
         Ok(())
     }

@@ -170,7 +170,9 @@ impl ReplicaChecks {
         }
 
         if let Some(driver) = self.drivers.get_mut(&node) {
-            let outcome = driver.check_step(at_ms, step.input, &step.effects, step.deadline_ms);
+            let outcome = driver
+                .check_progress(at_ms, step.progress)
+                .and_then(|()| driver.check_step(at_ms, step.input, &step.effects, step.deadline_ms));
             outcome.map_err(|problem| driver::INVARIANT.violation(problem))?;
         }
         if let Some(gossip) = &mut self.gossip {

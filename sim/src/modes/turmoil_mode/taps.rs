@@ -20,7 +20,7 @@ use super::record::TraceEvent;
 use crate::checks::gossip::monitor::{Input, reports};
 use crate::checks::replication::receipts::replica::Decisions;
 use crate::checks::runtime::ExchangeResult;
-use crate::checks::runtime::driver::PortEvent;
+use crate::checks::runtime::driver::{PortEvent, StoreProgress};
 use crate::checks::runtime::transport::Exchange;
 use crate::observation::frame_hash;
 
@@ -49,6 +49,7 @@ pub(super) struct ReplicaStep {
     pub view: Arc<View>,
     pub deadline_ms: u64,
     pub is_store_stalled: bool,
+    pub progress: StoreProgress,
 }
 
 pub(super) struct CallerRequest {
@@ -80,6 +81,7 @@ impl ReplicaStep {
             view: replica.view(),
             deadline_ms: replica.deadline().0.0,
             is_store_stalled: replica.is_store_stalled(),
+            progress: StoreProgress::default(),
         }
     }
 }
@@ -123,6 +125,8 @@ pub(super) fn handle_event(host: &HostState, replica: &mut Replica, now: Now, ev
 
 fn handle_and_record(host: &HostState, replica: &mut Replica, now: Now, event: Event) -> Vec<Effect> {
     let input = Input::from_event(&event);
+    let is_reported = matches!(event, Event::WriteProgressed);
+    let progress = StoreProgress { counter: host.disk().sqlite.progress(), is_reported };
     let (event, request) = match event {
         Event::Request { call, actor, question, concern } => {
             let (question, decisions) = Decisions::observe(question);
@@ -132,7 +136,7 @@ fn handle_and_record(host: &HostState, replica: &mut Replica, now: Now, event: E
     };
 
     let effects = Vec::from_iter(replica.handle(now, event));
-    let step = ReplicaStep { request, ..ReplicaStep::new(replica, now, input, &effects) };
+    let step = ReplicaStep { request, progress, ..ReplicaStep::new(replica, now, input, &effects) };
     record(host, TapEvent::Handled(Box::new(step)));
     effects
 }

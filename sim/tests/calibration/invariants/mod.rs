@@ -41,6 +41,8 @@ const CASES: &[Case] = &[
     Case { invariant: "credentials", run: plans::session_ended_outside_the_model },
     Case { invariant: "devices", run: observations::device_tokens_without_approval },
     Case { invariant: "driver", run: runtime::late_timer },
+    Case { invariant: "driver", run: runtime::progress_that_is_not_reported },
+    Case { invariant: "driver", run: runtime::progress_that_is_repeated },
     Case { invariant: "driver", run: runtime::request_that_is_not_sent },
     Case { invariant: "driver", run: runtime::result_without_its_reason },
     Case { invariant: "ended-sessions", run: observations::code_for_ended_session },

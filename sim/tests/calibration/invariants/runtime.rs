@@ -8,7 +8,7 @@ use symbolon_core::fault::Reject;
 use symbolon_core::replica::{CallId, Destination, Effect, Endpoint, ExchangeId, WriteId};
 use symbolon_sim::checks::gossip::monitor::Input as Event;
 use symbolon_sim::checks::runtime::ExchangeResult;
-use symbolon_sim::checks::runtime::driver::{DriverCheck, PortEvent};
+use symbolon_sim::checks::runtime::driver::{DriverCheck, PortEvent, StoreProgress};
 use symbolon_sim::checks::runtime::transport::{Exchange, TransportCheck};
 use symbolon_sim::environment::crypto::{SeededRandom, fake_crypto};
 use symbolon_sim::observation::frame_hash;
@@ -63,6 +63,21 @@ pub(super) fn result_without_its_reason(input: Input) -> Violated {
 
     let reason = (input == Input::Correct).then_some(REASON);
     next_event(driver, 10, Event::Failure { exchange: EXCHANGE, status: Some(REASON.status()), reason })
+}
+
+/// Checks the second event after the store's first progress, which the first event has reported.
+fn event_after_progress(progress: StoreProgress) -> Violated {
+    let mut driver = DriverCheck::new(0, TIMEOUT);
+    driver.check_progress(10, StoreProgress { counter: 1, is_reported: true }).expect("the store has progressed");
+    driver.check_progress(20, progress).err().map(|_| "driver")
+}
+
+pub(super) fn progress_that_is_repeated(input: Input) -> Violated {
+    event_after_progress(StoreProgress { counter: 1, is_reported: input == Input::Wrong })
+}
+
+pub(super) fn progress_that_is_not_reported(input: Input) -> Violated {
+    event_after_progress(StoreProgress { counter: 2, is_reported: input == Input::Correct })
 }
 
 /// The first node sends a request, which the second rejects at once each time that it arrives.
