@@ -8,6 +8,7 @@ mod contents;
 mod damage;
 mod directory;
 mod hook;
+mod queue_trial;
 mod syncs;
 mod trials;
 mod write;

@@ -1,5 +1,6 @@
 //! Tries out, on a copy of a node's final files, what takes too long or is too disruptive for a step: a rollback by a
-//! single write, an upgrade, a restore, files that the store must refuse, random writes, and a large audit log.
+//! single write, an upgrade, a restore, files that the store must refuse, a full queue, random writes, and a large
+//! audit log.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -21,6 +22,7 @@ use symbolon_server::storage::store::{
 use super::SqliteDisk;
 use super::contents::Condition;
 use super::directory::{DATABASE, IMPORTS_FILE, PEERS_FILE};
+use super::queue_trial::try_full_queue;
 
 /// After an error in a later step, the second attempt would find nothing to convert, and so skip the last fault points.
 const CONVERSION_STEPS: [DurableStep; 2] = [DurableStep::Convert, DurableStep::KeepOriginal];
@@ -72,7 +74,10 @@ impl SqliteDisk {
             2 => copy.try_conversion(EarlierVersion::One).context("in a trial of an upgrade"),
             3 => copy.try_conversion(EarlierVersion::Two).context("in a trial of an upgrade"),
             4 => copy.try_restores(node).context("in a trial of a restore"),
-            5 => copy.try_refusals(node).context("in a trial of unusable files"),
+            5 => {
+                copy.try_refusals(node).context("in a trial of unusable files")?;
+                try_full_queue(self.next_rng()).context("in a trial of a full queue")
+            }
             _ => copy.try_random_writes().context("in a trial of random writes"),
         }
     }

@@ -229,7 +229,7 @@ fn has_failure(log: &OperationLog) -> bool {
     log.reports.iter().any(|report| matches!(report, StoreReport::Failed(_)))
 }
 
-fn is_ready(future: BoxFuture<()>) -> bool {
+pub(super) fn is_ready(future: BoxFuture<()>) -> bool {
     // Tokio would otherwise report a finished future as pending, once the calling task has used up its budget.
     pin!(tokio::task::coop::unconstrained(future)).poll(&mut TaskContext::from_waker(Waker::noop())).is_ready()
 }
