@@ -1,4 +1,5 @@
-//! Generates the transfer of an audit log between two nodes, in which several queries or their replies are lost.
+//! Generates the transfer of an audit log between two nodes, in which several queries or their replies are lost, or
+//! the recipient cannot store their entries.
 //!
 //! The sender repairs a peer that has lost its disk, or hands over its log before it leaves. It is the only source of
 //! the entries, and no later restart begins a full comparison, so an entry that a retry skips stays missing.
@@ -16,6 +17,8 @@ const TRANSFER_MS: u64 = 8_000;
 /// Each of the sender's first queries may fail.
 const QUERIES: u64 = 8;
 const FAULT_MS: u64 = 20;
+/// Long enough for a query to arrive on a new connection.
+const FULL_DISK_MS: u64 = 40;
 /// The times of the requests to leave, of which each continues the handover. The first ones follow each other closely,
 /// because the periodic repair would otherwise send what the handover has skipped.
 const LEAVE_DELAYS_MS: [u64; 9] = [0, 250, 500, 750, 1_000, 1_250, 6_500, 12_000, 17_500];
@@ -63,10 +66,12 @@ pub(crate) fn generate_audit_transfer(seed: u64) -> Plan {
     with_steps(plan, steps)
 }
 
-/// Loses the sender's query with this number, or its reply. A lost reply costs a timeout, so it is rarer.
+/// Loses the sender's query with this number, its entries or its reply. A lost reply costs a timeout, so it is rarer.
 fn lose_query(rng: KeyedRng, number: u64, sender: u64, recipient: u64) -> Step {
     let lasts = Some(Span::from_ms(FAULT_MS));
-    let fault = if rng.permille(850) {
+    let fault = if rng.at(0).permille(300) {
+        FillDisk { yes: TrueFlag, lasts: Some(Span::from_ms(FULL_DISK_MS)) }.into()
+    } else if rng.permille(850) {
         BlockInbound { yes: TrueFlag, lasts }.into()
     } else {
         Cut { to: default_node_name(sender), lasts }.into()
