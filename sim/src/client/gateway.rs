@@ -58,6 +58,11 @@ impl Gateway {
         self.0.hosts.len()
     }
 
+    /// The handle to the node's driver, while it runs.
+    pub(crate) fn handle(&self, node: usize) -> Option<Handle> {
+        self.0.hosts[node].handle()
+    }
+
     /// The view from which the node answers callers, while it runs.
     pub fn view(&self, node: usize) -> Option<Arc<View>> {
         self.0.hosts[node].handle().map(|handle| Arc::clone(&handle.view()))

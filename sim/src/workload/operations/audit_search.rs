@@ -1,4 +1,4 @@
-//! A workload operation that searches the audit logs of all nodes, and compares the result with their disks.
+//! Workload operations that search the audit logs of all nodes, and compare the result with their disks.
 
 use super::admin::Admin;
 use super::integrations::call;
@@ -10,6 +10,12 @@ pub(super) const OPERATIONS: &[Operation] =
     &[operation("search-all-logs", 1, "CALLER reads the audit logs of all nodes", |cx| Box::pin(search(cx)))
         .over_http()];
 
+/// Only written plans use it, because it requires that the search ends within [`MAX_PAGES`].
+pub(super) const STRICT_OPERATIONS: &[Operation] =
+    &[operation("export-all-logs", 0, "CALLER exports the audit logs of all nodes", |cx| Box::pin(export(cx)))
+        .over_http()];
+
+const LARGEST_PAGE: usize = 1000;
 /// A longer log gets no verdict.
 const MAX_PAGES: usize = 12;
 /// The model learns of a fault within this time.
@@ -25,6 +31,16 @@ struct SearchResult {
 }
 
 async fn search(cx: &Client) -> Outcome {
+    compare_with_disks(cx, &[25, 60, LARGEST_PAGE]).await.map(drop)
+}
+
+async fn export(cx: &Client) -> Outcome {
+    let result = compare_with_disks(cx, &[LARGEST_PAGE]).await?;
+    verify(result.is_complete && result.silent.is_empty(), "the export does not reach the end of every log")
+}
+
+/// Reads the logs in pages of one of these sizes, and requires the entries that the responding nodes have stored.
+async fn compare_with_disks(cx: &Client, page_sizes: &[usize]) -> Outcome<SearchResult> {
     let admin = cx.admin().await?;
     let began_ms = cx.now().tick.0;
     let (expected, lost_disks) = {
@@ -33,12 +49,12 @@ async fn search(cx: &Client) -> Outcome {
     };
     let members = cx.snapshot().view;
 
-    let result = read_pages(&admin).await?;
+    let result = read_pages(&admin, cx.choose(page_sizes)).await?;
     cx.gateway().sleep(FAULT_RECORD_DELAY_MS).await;
     let model = cx.workload.model();
     let may_have_expired = !model.conditions.time_skips.is_empty() || model.conditions.has_clock_fault_since(0);
     if !result.is_complete || may_have_expired || model.integrations.lost_disks != lost_disks {
-        return Ok(());
+        return Ok(result);
     }
 
     let mut ids = BTreeSet::new();
@@ -63,12 +79,12 @@ async fn search(cx: &Client) -> Outcome {
         let problem = format!("the search finds {found} of the {count} entries `{action}` that {name} has stored");
         verify(found >= count, &problem)?;
     }
-    Ok(())
+    Ok(result)
 }
 
-async fn read_pages(admin: &Admin<'_>) -> Outcome<SearchResult> {
+async fn read_pages(admin: &Admin<'_>, page_size: usize) -> Outcome<SearchResult> {
     let mut result = SearchResult::default();
-    let mut query = format!("nodes=all&limit={}", admin.cx.choose(&[25, 60, 1000]));
+    let mut query = format!("nodes=all&limit={page_size}");
     for number in 0..MAX_PAGES {
         let page = call(admin, format!("GET audit?{query}"), Value::Null).await?;
         result.lines.extend(items(&page["lines"]).cloned());

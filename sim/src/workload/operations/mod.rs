@@ -34,6 +34,7 @@ mod lost_updates;
 mod notifications;
 mod oauth;
 mod oauth_flows;
+mod overload;
 mod password_login;
 mod procedures;
 mod providers;
@@ -187,12 +188,15 @@ impl Operation {
             .chain(shared_sites::OPERATIONS)
             .chain(integrations::OPERATIONS)
             .chain(audit_search::OPERATIONS)
+            .chain(audit_search::STRICT_OPERATIONS)
             .chain(continued_use::OPERATIONS)
             .chain(deliveries::OPERATIONS)
             .chain(deprovisioning::OPERATIONS)
             .chain(notifications::OPERATIONS)
             .chain(procedures::INTEGRATIONS)
             .chain(quota::OPERATIONS)
+            .chain(overload::OPERATIONS)
+            .chain(repeated_forms::STRICT_OPERATIONS)
             .chain(Operation::for_repeated_forms())
             .chain(SEQUENCE_OPERATIONS.iter().copied().flatten())
     }
