@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use minicbor::{Decode, Encode};
 
+use super::validity::CredentialRejection;
 use crate::codec;
 use crate::config::{MAX_ID_BYTES, MAX_SESSION_CLIENTS};
 use crate::state::{
@@ -138,8 +139,21 @@ impl View {
     /// Whether a session has ended, and some app has not received its logout token yet.
     pub(crate) fn has_pending_logout(&self, sid: [u8; 16], clients: &SessionClients) -> bool {
         let may_be_due = clients.apps.values().any(|is_notified| !is_notified) || self.is_session_entry_full(clients);
-        may_be_due
-            && self.recorded_validity(&(sid, clients), self.read.wall).is_err()
-            && !self.unnotified_apps(sid, clients).is_empty()
+        may_be_due && self.is_sign_in_over(sid, clients) && !self.unnotified_apps(sid, clients).is_empty()
+    }
+
+    fn is_sign_in_over(&self, sid: [u8; 16], clients: &SessionClients) -> bool {
+        let now = self.read.wall;
+        match self.recorded_validity(&(sid, clients), now) {
+            Ok(()) => false,
+            Err(CredentialRejection::Revoked) => true,
+            // Entries replicate ahead of other data, so this node may lack the change that created or enabled the user.
+            Err(_) => {
+                let records = self.app_session_records(&clients.user).into_iter();
+                records
+                    .filter_map(|id| self.app_sessions(id))
+                    .all(|it| !it.has_session(sid) || it.has_basis(self, now))
+            }
+        }
     }
 }
