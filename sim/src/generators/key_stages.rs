@@ -97,7 +97,6 @@ fn base_plan(seed: u64, rng: KeyedRng) -> Plan {
     let mut plan = Plan {
         story: format!("Generated from seed {seed}."),
         seed,
-        forgiving: true,
         start: InitialMembership::Acquainted,
         newcomers: vec![default_node_name(NEWCOMER)],
         heals: [PERMANENT[0], PERMANENT[1], NEWCOMER].map(default_node_name).into(),
