@@ -23,6 +23,7 @@ use symbolon_core::request::{Confirmed, Question};
 use symbolon_core::testkit::confirmations;
 pub(crate) use symbolon_server::cluster::join::parse_invitation as read_invitation;
 pub(crate) use symbolon_server::http::route_list;
+pub(crate) use symbolon_server::runtime::handle::{Handle, ReplyError};
 
 pub use self::calls::{
     ADMINS, AdminRequest, Call, CallResult, DeviceCall, DeviceCodes, PasswordLink, PasswordLinkCall, REDIRECT_URI,

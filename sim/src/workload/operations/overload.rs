@@ -9,10 +9,10 @@ use symbolon_core::fault::Reject;
 use symbolon_core::request::{self, Actor, AuditDetails, Change, Context, Question, Unavailable};
 use symbolon_core::state::{EntryId, EntryKind, View};
 use symbolon_core::wire::audit::AuditEntry;
-use symbolon_server::runtime::handle::{Handle, ReplyError};
 
 use super::oauth::ACCESS_TTL_S;
 use super::*;
+use crate::client::{Handle, ReplyError};
 use crate::environment::STEP_MS;
 
 /// Only written plans use them. The first two require a disk that is stalled when they begin.
