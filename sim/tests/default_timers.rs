@@ -21,11 +21,11 @@ fn has_long_partition(plan: &Plan) -> bool {
 }
 
 #[test]
-fn fifth_of_seeds_use_default_timers_with_silent_loss_and_some_have_long_partitions() {
+fn quarter_of_seeds_use_default_timers_with_silent_loss_and_some_have_long_partitions() {
     for mode in [SimulationMode::Core, SimulationMode::Turmoil] {
         let plans = (0..SEED_COUNT as u64).map(|seed| mode.with_mutant(None).draw(seed));
         let plans: Vec<Plan> = plans.filter(has_default_timers_and_silent_loss).collect();
-        assert!(plans.len() >= SEED_COUNT / 5, "{mode:?}: {} of {SEED_COUNT} seeds", plans.len());
+        assert!(plans.len() >= SEED_COUNT / 4, "{mode:?}: {} of {SEED_COUNT} seeds", plans.len());
 
         let long_partitions = plans.iter().filter(|plan| has_long_partition(plan)).count();
         assert!(long_partitions >= SEED_COUNT / 40, "{mode:?}: {long_partitions} of {SEED_COUNT} seeds");

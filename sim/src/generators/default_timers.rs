@@ -10,7 +10,9 @@ const RNG_KEY: u64 = 77;
 
 /// Selects over half of the seeds of the mixed workload, and a share of the races and the random plans.
 pub(super) fn uses_default_timers(seed: u64) -> bool {
-    matches!(seed % 20, 10 | 11 | 14 | 18 | 19) || seed % 40 == 21
+    matches!(seed % 20, 10 | 11 | 14 | 18 | 19)
+        || seed % 40 == 21
+        || matches!(seed % 200, 41 | 44 | 81 | 84 | 121 | 161)
 }
 
 /// Resets all timers to their defaults, and makes every lost message silent.
