@@ -93,6 +93,7 @@ fn signed_record() -> NodeRecord {
         kem_key: Box::new([6; 1184]),
         token_keys: vec![published(KeyStage::Active), published(KeyStage::Retiring(Wall(9)))],
         wrapping: vec![WrappingKeyId([7; 16])],
+        wrapping_used: Vec::new(),
         local_sections: Default::default(),
         role_groups: None,
         issuer_fingerprint: None,

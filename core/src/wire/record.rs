@@ -77,6 +77,7 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
         kem_key,
         token_keys,
         wrapping,
+        wrapping_used,
         local_sections,
         role_groups,
         issuer_fingerprint,
@@ -94,6 +95,7 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
         !link.is_empty(),
         unconfirmed.is_some(),
         supersedes.is_some(),
+        !wrapping_used.is_empty(),
         !local_sections.is_empty(),
         role_groups.is_some(),
         !ldap_url.is_empty(),
@@ -121,6 +123,10 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
     write_text(e, 11, link)?;
     unconfirmed.iter().try_for_each(|mark| e.u8(14)?.u8(recovery_mark_code(*mark))?.ok())?;
     supersedes.iter().try_for_each(|other| e.u8(15)?.u64(other.0)?.ok())?;
+    if !wrapping_used.is_empty() {
+        e.u8(16)?.array(wrapping_used.len() as u64)?;
+        wrapping_used.iter().try_for_each(|(id, at)| e.array(2)?.bytes(&id.0)?.u64(at.0)?.ok())?;
+    }
     write_local_sections(e, local_sections)?;
     role_groups.iter().try_for_each(|groups| write_role_groups(e, groups))?;
     write_text(e, 78, ldap_url)?;
@@ -141,6 +147,11 @@ fn read_role_groups(d: &mut Decoder<'_>) -> Result<RoleGroups, WireFault> {
     let admin_group = read_text(d, MAX_ID_BYTES)?.to_owned();
     let helper_group = read_text(d, MAX_ID_BYTES)?.to_owned();
     Ok(RoleGroups { admin_group, helper_group, revisions: None, is_helper_from_option: d.bool()? })
+}
+
+fn read_wrapping_used(d: &mut Decoder<'_>) -> Result<(WrappingKeyId, Wall), WireFault> {
+    expect_array_len(d, 2)?;
+    Ok((WrappingKeyId(read_byte_array(d)?), Wall(d.u64()?)))
 }
 
 fn write_local_sections(e: &mut VecEncoder<'_>, sections: &BTreeMap<String, u32>) -> EncodeResult {
@@ -207,6 +218,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
     let [mut name, mut address, mut link, mut ldap_url] = [(); 4].map(|()| Arc::<str>::from(""));
     let (mut token_keys, mut other_keys, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
     let mut unconfirmed = None;
+    let mut wrapping_used = Vec::new();
     let (mut local_sections, mut role_groups, mut supersedes, mut issuer_fingerprint) =
         (Vec::new(), None, None, None);
     read_fields(d, |key, d| {
@@ -226,6 +238,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
             // Keys 12 and 13 are retired. Stored records may contain them, so they must not be reused.
             14 => unconfirmed = Some(read_recovery_mark(d)?),
             15 => supersedes = Some(Incarnation(d.u64()?)),
+            16 => wrapping_used = read_list(d, MAX_WRAPPING_KEYS, read_wrapping_used)?,
             60 => local_sections = read_list(d, MAX_LOCAL_SECTIONS, read_local_section)?,
             73 => role_groups = Some(read_role_groups(d)?),
             78 => ldap_url = read_text(d, MAX_ID_BYTES)?.into(),
@@ -249,6 +262,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         kem_key: kem_key.ok_or(missing)?,
         token_keys: token_keys.into_iter().flatten().collect(),
         wrapping,
+        wrapping_used,
         local_sections: local_sections.into_iter().collect_tree(),
         role_groups,
         issuer_fingerprint,

@@ -75,6 +75,9 @@ impl Replica {
     pub(in crate::replica) fn choose_encryption_key(&mut self) {
         let sealing = encryption_key_index(&self.context());
         self.journal.choose_sealing_key(sealing);
+        if self.wrapping.unrecorded_late_use(self.journal.head(), self.clock.wall()).is_some() {
+            self.journal.rewrite_record_lazily();
+        }
     }
 
     /// Maintenance: fetches missing keys, and retires those that no cookie can need any more.
@@ -116,10 +119,13 @@ impl Replica {
         let serving = Vec::from_iter(records.iter().filter(|record| is_serving(&record.node)));
         let is_named = |id: &WrappingKeyId| serving.iter().any(|record| record.wrapping.contains(id));
 
+        let may_guess = |id: &&WrappingKeyId| !is_named(id) && self.wrapping.may_guess(**id, self.clock.tick());
+        let unnamed = Vec::from_iter(ids.iter().filter(may_guess).copied());
+
         for record in &records {
             let is_full = record.wrapping.len() >= max_named;
             let (mut available, others): (Vec<_>, Vec<_>) =
-                ids.into_iter().partition(|id| record.wrapping.contains(id) || (is_full && !is_named(id)));
+                ids.into_iter().partition(|id| record.wrapping.contains(id) || (is_full && unnamed.contains(id)));
             ids = others;
             ids.extend(available.split_off(available.len().min(MAX_WRAPPING_KEYS)));
             if !available.is_empty() {
@@ -188,6 +194,7 @@ impl Replica {
                 self.questions.end_wrapping_key_lookup(id);
             }
         }
+        ids.iter().for_each(|id| self.wrapping.record_missing_key(*id, self.clock.tick()));
         self.wrapping_fetch_failed(&ids);
     }
 

@@ -166,6 +166,7 @@ impl Replica {
             kem_key: Box::new(*self.keys.kem_key()),
             token_keys,
             wrapping: wrapping.keys.iter().take(config.gossip.thresholds.wrapping_keys).map(|key| key.id).collect(),
+            wrapping_used: self.wrapping.late_uses(self.journal.head(), self.clock.wall()),
             local_sections: config.local_sections.clone().into_iter().take(MAX_LOCAL_SECTIONS).collect_tree(),
             role_groups: self.journal.head().role_groups_to_announce(),
             issuer_fingerprint: Some(self.journal.head().issuer_fingerprint()),

@@ -36,6 +36,8 @@ pub struct NodeRecord {
     pub token_keys: Vec<PublishedKey>,
     /// The wrapping keys that the node holds.
     pub wrapping: Vec<WrappingKeyId>,
+    /// The keys with which the node kept encrypting after a newer one was created, and the last day on which it did.
+    pub wrapping_used: Vec<(WrappingKeyId, Wall)>,
     /// The sections of the replicated settings that the node overrides, each with its fingerprint.
     pub local_sections: BTreeMap<String, u32>,
     /// The role groups that the node applies. `None` if the node is new, or an earlier release signed the record.

@@ -219,6 +219,7 @@ fn signed_record() -> NodeRecord {
             published(JwsPublicKey::EdDsa([9; 32]), KeyStage::Retiring(Wall(9))),
         ],
         wrapping: vec![WrappingKeyId([7; 16])],
+        wrapping_used: vec![(WrappingKeyId([7; 16]), Wall(1))],
         local_sections: Default::default(),
         role_groups: None,
         issuer_fingerprint: None,

@@ -15,10 +15,16 @@ use crate::time::{Tick, Wall};
 
 /// The pause between two attempts to fetch the same key.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// The longest pause between two requests for a key that no record names.
+const MAX_GUESS_INTERVAL: Duration = Duration::from_secs(64);
 /// The delay before our record names a fetched key, so that one new version can name several.
 const ANNOUNCE_DELAY: Duration = Duration::from_millis(500);
 /// A node without a wrapping key waits this long for a peer with a lower id to create one.
 const KEY_CREATION_DELAY: Duration = Duration::from_secs(2);
+/// A node that still encrypts with an older key this long after a newer one was created reports that in its record.
+const LATE_USE_DELAY: Duration = Duration::from_secs(3600);
+/// It renews the report at this interval.
+const LATE_USE_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// Each node may request one key in `RATE_LIMIT_REFILL_INTERVAL`, and up to `RATE_LIMIT_BURST` at once.
 const RATE_LIMIT_REFILL_INTERVAL: Duration = Duration::from_millis(500);
 const RATE_LIMIT_BURST: u32 = 2 * MAX_WRAPPING_KEYS as u32;
@@ -33,6 +39,8 @@ pub(crate) struct WrappingState {
     /// The time since which this node has keys that its record does not name.
     unannounced_since: Option<Tick>,
     next_fetch_at: BTreeMap<WrappingKeyId, Tick>,
+    /// For each key that a peer did not have: when it last responded so, and how long to wait from then.
+    guess_pauses: BTreeMap<WrappingKeyId, (Tick, Duration)>,
     rate_limits: BTreeMap<NodeId, (u32, Tick)>,
 }
 
@@ -50,6 +58,7 @@ impl WrappingState {
     /// Adds a wrapping key to those that this node holds.
     pub(crate) fn insert(&mut self, id: WrappingKeyId, secret: Secret32) {
         self.secrets.insert(id, secret);
+        self.guess_pauses.remove(&id);
     }
 
     /// Returns true if this node has the key.
@@ -142,6 +151,19 @@ impl WrappingState {
         self.in_flight.remove(&exchange)
     }
 
+    /// Records that a peer has responded without a requested key. Its last copy may be lost, so the pause doubles.
+    pub(crate) fn record_missing_key(&mut self, id: WrappingKeyId, now: Tick) {
+        self.guess_pauses.retain(|id, _| self.listed_keys.iter().any(|(_, listed)| listed == id));
+        let pause =
+            self.guess_pauses.get(&id).map_or(RETRY_INTERVAL, |(_, pause)| MAX_GUESS_INTERVAL.min(*pause * 2));
+        self.guess_pauses.insert(id, (now, pause));
+    }
+
+    /// Returns true if the key may now be requested from a peer whose record does not name it.
+    pub(crate) fn may_guess(&self, id: WrappingKeyId, now: Tick) -> bool {
+        self.guess_pauses.get(&id).is_none_or(|(since, pause)| since.after(*pause) <= now)
+    }
+
     /// Gives up the requests that take too long.
     pub(crate) fn expire_fetches(&mut self, now: Tick) {
         self.in_flight.retain(|_, fetch| fetch.until > now);
@@ -168,16 +190,46 @@ impl WrappingState {
         !self.secrets.contains_key(&id) && !self.is_in_flight(id) && !early()
     }
 
-    /// Removes and returns the names of keys that nothing valid is encrypted with any more, because a newer key has existed for
-    /// longer than sessions and refresh tokens last.
+    /// The key that encrypts new cookies, if a newer one should have replaced it and this node's record lacks a recent
+    /// report of that.
+    pub(crate) fn unrecorded_late_use(&self, view: &View, now: Wall) -> Option<WrappingKeyId> {
+        let current = encryption_key(view)?.id;
+        let (created, _) = self.listed_keys.iter().skip_while(|(_, id)| *id != current).nth(1)?;
+        let is_recent = |&(id, at): &(WrappingKeyId, Wall)| id == current && at.distance(now) < LATE_USE_INTERVAL;
+        let is_recorded = view.nodes.get(&view.identity.node)?.wrapping_used.iter().any(is_recent);
+        (created.after(LATE_USE_DELAY) <= now && !is_recorded).then_some(current)
+    }
+
+    /// The late uses of keys that the next version of this node's record reports, latest first.
+    pub(crate) fn late_uses(&self, view: &View, now: Wall) -> Vec<(WrappingKeyId, Wall)> {
+        let renewed = self.unrecorded_late_use(view, now);
+        let recorded = view.nodes.get(&view.identity.node).into_iter().flat_map(|own| &own.wrapping_used);
+        let kept = recorded.filter(|(id, _)| Some(*id) != renewed && view.wrapping.get(*id).is_some());
+        renewed.map(|id| (id, now)).into_iter().chain(kept.copied()).take(MAX_WRAPPING_KEYS).collect()
+    }
+
+    /// Removes and returns the names of keys that nothing valid is encrypted with any more, because a newer key has
+    /// replaced them for longer than sessions and refresh tokens last.
     pub(crate) fn take_expired_keys(&mut self, view: &View, now: Wall) -> Vec<WrappingKeyId> {
         let config = &view.config;
         let slack = config.tokens.session_ttl.max(CUTOFF_TTL) + config.gossip.max_clock_drift * 2;
+        let Some(current) = encryption_key(view) else { return Vec::new() };
+
         // A newer key counts only if this node has it. If all nodes that had it are lost, nothing is encrypted with it.
-        let is_mature =
-            |(created, id): &(Wall, WrappingKeyId)| created.after(slack) <= now && self.secrets.contains_key(id);
+        // Nor does one count that a reachable peer lacks, because that peer may not have learned of it yet.
+        let is_mature = |&(created, id): &(Wall, WrappingKeyId)| {
+            created.after(slack) <= now
+                && self.secrets.contains_key(&id)
+                && (created, id) <= (current.created, current.id)
+        };
         let newest = self.listed_keys.iter().rposition(is_mature).unwrap_or(0);
-        self.listed_keys.drain(..newest).map(|(_, id)| id).collect()
+
+        // A report from a clock that was far ahead must not keep a key for years.
+        let was_used_recently = |id: WrappingKeyId| {
+            let mut uses = view.nodes.values().flat_map(|record| &record.wrapping_used);
+            uses.any(|&(used, at)| used == id && at.distance(now) < slack + LATE_USE_INTERVAL)
+        };
+        self.listed_keys.extract_if(..newest, |(_, id)| !was_used_recently(*id)).map(|(_, id)| id).collect()
     }
 
     /// Removes and returns the keys that neither the pending nor the durable state names.
@@ -194,6 +246,10 @@ impl WrappingState {
         });
         gone
     }
+}
+
+fn encryption_key(view: &View) -> Option<&WrappingKey> {
+    view.wrapping.keys.get(view.wrapping.sealing?)
 }
 
 /// The key that encrypts new cookies, by its index: the newest one that every reachable peer has, or else the newest.
