@@ -8,6 +8,7 @@ use crate::crdt::{Hlc, ReplicaId, VersionVector};
 use crate::crypto::JwsAlgorithm;
 use crate::mutants::{Mutant, trigger};
 use crate::replica::replication::parts::DeferredEffect;
+use crate::replica::startup::boot::incarnation_start;
 use crate::replica::{Fact, Replica};
 use crate::time::Wall;
 
@@ -106,8 +107,11 @@ impl Replica {
 
         let share = MAX_OPEN_INCARNATIONS / (self.gossip.peers.len() + 1);
         let limit = share.clamp(thresholds.incarnations, FORCED_CLOSING_FACTOR * thresholds.incarnations);
-        if self.has_all_own_changes() {
-            self.journal.close_incarnations(own[own.len() - 1 - thresholds.open_incarnations()]);
+        // After losing its database, the node takes its incarnation from the clock. A mark in the future, which a fast
+        // clock leaves behind, would cover that incarnation, and peers would discard its changes.
+        let last = own[own.len() - 1 - thresholds.open_incarnations()];
+        if incarnation_start(last.incarnation) < self.clock.wall() && self.has_all_own_changes() {
+            self.journal.close_incarnations(last);
         } else if own.len() > limit {
             // This may discard a change that only a peer has, so only the oldest incarnations are closed.
             self.journal.close_incarnations(own[own.len() - limit]);

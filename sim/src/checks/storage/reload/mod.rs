@@ -15,6 +15,7 @@ use symbolon_core::crdt::MAX_SEQ;
 use symbolon_core::replica::Table;
 use symbolon_core::state::{Group, Profile, View};
 use symbolon_core::testkit::Disk;
+use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
 
 use self::disk_copy::ReplicaCopy;
@@ -35,6 +36,9 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 
 /// Manual: "A node with more than 16 incarnations closes all but the newest 8."
 const MAX_INCARNATIONS: usize = 16;
+const OPEN_INCARNATIONS: usize = 8;
+/// Manual: an incarnation "is the time of the start in milliseconds, followed by 20 random bits".
+const INCARNATION_RANDOM_BITS: u32 = 20;
 const TRIAL_RNG_KEY: u64 = 61;
 
 /// Chooses the node to check, among those that run and have no write under way.
@@ -62,6 +66,7 @@ fn reload(plan: &Plan, node: &StoppedNode<'_>) -> Result<()> {
     }
 
     running.cells.assert_invariants();
+    check_vector_length(running, node.now.wall)?;
     check_rows(node.disk(), running)?;
     check_published_keys(running)?;
     let booted = node.boot(&node.config, node.stored.recovered_rows())?;
@@ -134,12 +139,22 @@ fn compare_derived(running: &View, loaded: &View) -> Result<()> {
     Ok(())
 }
 
+/// A node closes its old incarnations, unless a fast clock has dated them in the future.
+fn check_vector_length(view: &View, now: Wall) -> Result<()> {
+    let past = now.before(view.config.gossip.max_clock_drift * 2);
+    for entries in Vec::from_iter(view.cells.vector().iter()).chunk_by(|one, other| one.0.node == other.0.node) {
+        let last_to_close = entries.iter().nth_back(OPEN_INCARNATIONS);
+        let may_wait = last_to_close.is_some_and(|(it, _)| Wall(it.incarnation.0 >> INCARNATION_RANDOM_BITS) > past);
+
+        let is_short = entries.len() <= MAX_INCARNATIONS + 1 || may_wait;
+        let has_one_closing = entries.iter().skip(1).all(|(_, seq)| *seq < MAX_SEQ);
+        ensure!(is_short && has_one_closing, "the version vector keeps obsolete incarnations: {entries:?}");
+    }
+    Ok(())
+}
+
 fn check_rows(disk: &Disk, view: &View) -> Result<()> {
     let vector = view.cells.vector();
-    for entries in Vec::from_iter(vector.iter()).chunk_by(|one, other| one.0.node == other.0.node) {
-        let is_short = entries.len() <= MAX_INCARNATIONS + 1 && entries.iter().skip(1).all(|(_, seq)| *seq < MAX_SEQ);
-        ensure!(is_short, "the version vector keeps obsolete incarnations: {entries:?}");
-    }
     let marks = BTreeSet::from_iter(vector.iter().map(|(replica, _)| row::mark_key(replica)));
     let kids = view.nodes.get(&view.identity.node).into_iter().flat_map(|own| &own.token_keys).map(|key| &key.kid);
     let signing = kids.flat_map(|kid| [row::token_secret_key(kid), row::jws_secret_key(kid)]);
