@@ -366,7 +366,7 @@ fn explain_skew(plan: &Plan, history: &History) -> Option<Sentence> {
 }
 
 /// The line of each written step that had no effect, and its warning.
-fn step_warnings(verdict: &phases::Verdict) -> Vec<(usize, String)> {
+pub(crate) fn step_warnings(verdict: &phases::Verdict) -> Vec<(usize, String)> {
     let warnings = verdict.acts.iter().filter_map(|result| {
         let entry = &verdict.plan.acts[result.act];
         let PlanItem::Step(step) = &entry.what else { return None };

@@ -66,3 +66,24 @@ fn comparison_reports_known_figures_and_fails_if_they_double_or_halve() {
         assert!(code == Some(1) && diverged(&output).contains("OUTSIDE"), "{output}");
     }
 }
+
+#[test]
+fn plan_that_would_measure_nothing_or_skip_a_step_is_rejected() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let plans = [directory.path().join("plan.toml")];
+    let options = ["--update", "--baselines", directory.path().to_str().expect("the path is text")];
+
+    for (step, expected_code, problem) in [
+        ("{ on = 'n1', do = { define-scope = 'read' } }", 1, "nothing was measured"),
+        ("{ at = '21s', on = 'n1', do = { restart = true }, when = { event = 'part' } }", 1, "had no effect"),
+        ("{ at = '21s', on = 'n1', do = { crash-at = 'after-commit' } }", 2, "turmoil"),
+    ] {
+        std::fs::write(&plans[0], format!("story = 's'\nnodes = 2\nstep = [{step}]")).expect("it is writable");
+        let (code, output) = costs(&plans, &options);
+        assert!(code == Some(expected_code) && output.contains(problem), "{step}: {output}");
+    }
+
+    let (code, output) = costs(&[plans[0].clone(), plans[0].clone()], &[&options[..], &["--world=turmoil"]].concat());
+    assert!(code == Some(2) && output.contains("share a baseline"), "{output}");
+    assert_eq!(std::fs::read_dir(directory.path()).expect("it is readable").count(), 1, "a baseline was written");
+}

@@ -10,14 +10,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
+use symbolon_engine::World as _;
 use symbolon_engine::cli::{CommandStatus, UsageError, read_text};
 
 use self::baseline::Baseline;
-use self::meter::{CostMeter, Costs};
+use self::meter::{CostMeter, Costs, Figure};
 use crate::modes::{core_mode, turmoil_mode};
 use crate::plan::Plan;
 use crate::report::out;
-use crate::simulation::SimulationMode;
+use crate::simulation::{SimulationMode, step_warnings};
 
 /// The plans to measure.
 #[derive(Args)]
@@ -25,9 +26,9 @@ pub(crate) struct CostOptions {
     /// Scenario files. Their first 20 seconds are for setup, and are not measured.
     #[arg(required = true)]
     plans: Vec<PathBuf>,
-    /// The simulation mode.
-    #[arg(long, value_enum, default_value = "core")]
-    world: SimulationMode,
+    /// The simulation mode. The default is the `mode` of each file, or else core.
+    #[arg(long, value_enum)]
+    world: Option<SimulationMode>,
     /// The directory of the baselines.
     #[arg(long, value_name = "DIR", default_value = "snapshots/costs")]
     baselines: PathBuf,
@@ -39,13 +40,10 @@ pub(crate) struct CostOptions {
 /// Measures each plan, and fails if a figure differs from its baseline by more than the tolerance.
 pub(crate) fn costs(options: &CostOptions) -> Result<CommandStatus> {
     let mut status = CommandStatus::Well;
-    for file in &options.plans {
-        let plan = Plan::parse(&file.display().to_string(), &read_text(file)?)
-            .map_err(|error| UsageError(error.to_string()))?;
-        let baseline_file = options.baseline_file(file);
-        writeln!(out(), "{}, {} mode", file.display(), options.world.name())?;
+    for CostPlan { file, plan, mode, baseline_file } in options.read_plans()? {
+        writeln!(out(), "{}, {} mode", file.display(), mode.name())?;
 
-        let measured = match measure(plan, options.world) {
+        let measured = match measure(plan, mode) {
             Ok(measured) => measured,
             Err(failure) => {
                 writeln!(out(), "  FAILED: {failure:#}")?;
@@ -73,10 +71,34 @@ pub(crate) fn costs(options: &CostOptions) -> Result<CommandStatus> {
     Ok(status)
 }
 
+struct CostPlan<'a> {
+    file: &'a Path,
+    plan: Plan,
+    mode: SimulationMode,
+    baseline_file: PathBuf,
+}
+
 impl CostOptions {
-    fn baseline_file(&self, plan: &Path) -> PathBuf {
-        let name = plan.file_stem().unwrap_or_default().display();
-        self.baselines.join(format!("{name}.{}.toml", self.world.name()))
+    /// Reads all files first, so that a mistake in the last one is reported at once.
+    fn read_plans(&self) -> Result<Vec<CostPlan<'_>>, UsageError> {
+        let mut plans: Vec<CostPlan<'_>> = Vec::new();
+        for file in &self.plans {
+            let name = file.display().to_string();
+            let plan = Plan::parse(&name, &read_text(file)?).map_err(|error| UsageError(error.to_string()))?;
+            let mode = self.world.or(plan.mode).unwrap_or_default();
+            if let Some(problem) = mode.with_mutant(None).unsupported(&name, &plan) {
+                return Err(UsageError(problem));
+            }
+
+            let stem = file.file_stem().unwrap_or_default().display();
+            let baseline_file = self.baselines.join(format!("{stem}.{}.toml", mode.name()));
+            if let Some(other) = plans.iter().find(|other| other.baseline_file == baseline_file) {
+                let other = other.file.display();
+                return Err(UsageError(format!("{other} and {name} would share a baseline; rename one of them")));
+            }
+            plans.push(CostPlan { file, plan, mode, baseline_file });
+        }
+        Ok(plans)
     }
 }
 
@@ -113,5 +135,14 @@ fn run(plan: &Plan, mode: SimulationMode) -> Result<Costs> {
         bail!("{}: {}", failure.check, failure.what);
     }
     ensure!(verdict.converged_ms.is_some(), "the nodes did not converge");
-    Ok(meter.finish(&verdict))
+    if let Some((line, warning)) = step_warnings(&verdict).first() {
+        bail!("line {line}: {warning}");
+    }
+
+    let costs = meter.finish(&verdict);
+    ensure!(
+        Figure::ALL.iter().any(|figure| costs.get(*figure) > 0),
+        "nothing was measured, because the first 20 seconds are for setup; give the steps a later `at`"
+    );
+    Ok(costs)
 }
