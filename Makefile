@@ -147,7 +147,7 @@ mutants: tools ## search for every mutant with fresh seeds, shrink its plan, and
 
 .PHONY: mutation
 mutation: tools ## measure how many automatic mutations the seeds catch, which is slow; ARGS=--help lists the options
-	$(CARGO) run --quiet $(MUTATION_BUILD) -- --dir $(TARGET)/mutation $(ARGS)
+	@$(CARGO) run --quiet $(MUTATION_BUILD) -- --dir $(TARGET)/mutation $(ARGS)
 
 # `run` can start real nodes, so it also requires their program.
 .PHONY: sim

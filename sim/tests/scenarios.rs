@@ -59,14 +59,6 @@ fn failures(scenarios: &[(String, Plan)], run: impl Fn(&Plan) -> Option<Failure>
 }
 
 #[test]
-fn every_scenario_passes_in_core_mode() {
-    let scenarios = scenarios();
-    assert!(scenarios.len() >= 20, "{} scenarios", scenarios.len());
-    let failures = failures(&scenarios, |plan| core_mode::run(plan).failure);
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
-}
-
-#[test]
 fn every_scenario_passes_in_turmoil_mode() {
     let mut scenarios = scenarios();
     let left_out: Vec<_> =
@@ -132,8 +124,12 @@ fn assert_timeline(dir: &str, name: &str, verdict: &Verdict) {
 
 #[test]
 fn every_timeline_matches_its_snapshot() {
-    for (name, plan) in scenarios() {
-        assert_timeline("snapshots", &name, &core_mode::run_with_history(&plan));
+    let scenarios = scenarios();
+    assert!(scenarios.len() >= 20, "{} scenarios", scenarios.len());
+    for (name, plan) in scenarios {
+        let verdict = core_mode::run_with_history(&plan);
+        assert_eq!(verdict.failure, None, "symbolon-sim replay scenarios/{name}.toml");
+        assert_timeline("snapshots", &name, &verdict);
     }
 }
 

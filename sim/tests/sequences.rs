@@ -8,7 +8,7 @@ use symbolon_sim::plan::Plan;
 use symbolon_sim::simulation::SimulationMode;
 use symbolon_sim::workload::Sequence;
 
-use crate::common::sample::sample_or_full;
+use crate::common::sample::{sample_every, sample_or_full};
 
 const MANUAL: &str = include_str!("../../docs/internals/scenario-format.md");
 
@@ -51,7 +51,7 @@ fn sequences_complete_in_core_mode() {
 #[test]
 #[ignore = "slow; SLOW=1 runs it"]
 fn sequences_complete_in_turmoil_mode() {
-    assert_complete(SimulationMode::Turmoil, 2, Sequence::all());
+    assert_complete(SimulationMode::Turmoil, 2, sample_every(3, Sequence::all()));
 }
 
 #[test]

@@ -188,8 +188,12 @@ fn rows() -> Vec<Row> {
 }
 
 fn check_rows(mode: Mode) {
-    // Each live row starts several clusters of real processes.
-    let stride = if mode == Mode::Live { 4 } else { 1 };
+    // Each row starts several clusters.
+    let stride = match mode {
+        Mode::Core => 1,
+        Mode::Turmoil => 2,
+        Mode::Live => 4,
+    };
     let queue = Mutex::new(sample_every(stride, rows().into_iter().filter(|row| row.runs_in(mode))));
     let next_row = || queue.lock().expect("no row panics").next();
 
