@@ -205,6 +205,14 @@ impl NamedCounters {
         *self.lock().groups.entry(group).or_default().entry(name.to_owned()).or_default() += 1;
     }
 
+    /// Reverses an [`increment`](Self::increment).
+    pub(crate) fn decrement(&self, group: &'static str, name: &str) {
+        if let Some(counts) = self.lock().groups.get_mut(group) {
+            counts.entry(name.to_owned()).and_modify(|count| *count -= 1);
+            counts.retain(|_, count| *count > 0);
+        }
+    }
+
     /// Counts cases in which an invariant required something, and could therefore have failed.
     pub(crate) fn add_verdicts(&self, invariant: &str, count: u64) {
         if count == 0 {

@@ -132,3 +132,17 @@ fn anchor_is_saved_with_all_its_keys_and_mistakes_are_rejected() {
         assert!(error.contains(problem), "{error}");
     }
 }
+
+#[test]
+fn store_fault_counts_only_if_its_point_is_reached() {
+    let steps = "{ on = 'n1', do = { fail-at = 'before-snapshot' } },
+        { on = 'n1', do = { crash-at = 'after-commit', for = '1s' } },
+        { at = '13s', on = 'n1', do = { define-scope = 'read' } },
+        { on = 'all', do = { fail-at = 'before-snapshot' }, at = '15s' }";
+    let plan = parse(&format!("step = [{SETTLE}, {steps}]")).expect("the plan is valid");
+    let verdict = turmoil_mode::run(&plan).verdict;
+
+    let has_effect = |position| result(&verdict, position).saw.as_ref().is_ok_and(|saw| !saw.contains("no effect"));
+    assert_eq!([1, 2, 4].map(has_effect), [false, true, false]);
+    assert_eq!((verdict.failure, verdict.counts.faults), (None, 1));
+}

@@ -115,7 +115,7 @@ fn fuzz_fails_if_too_few_runs_have_a_verdict() {
 
     let output = sim(&[&fuzz[..], &["revocation=1"]].concat());
     assert_eq!(output.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("`revocation` had a verdict in 0.0% of the runs"));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("`revocation` has a minimum, but counted no sample"));
 }
 
 #[test]

@@ -36,5 +36,7 @@ pub(crate) trait HealedCluster {
     /// Kills a node, and starts it again at once.
     fn restart(&mut self, node: usize);
     fn is_passing(&self) -> bool;
+    /// Counts cases in which an invariant could have failed.
+    fn add_verdicts(&self, invariant: &str, count: usize);
     fn fail(&mut self, violation: Violation);
 }

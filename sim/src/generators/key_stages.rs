@@ -23,7 +23,7 @@ const USER: &str = "eva";
 const PASSWORD: &str = "a password for every key";
 const JWKS_MAX_AGE_MS: u64 = 500;
 /// Among connected nodes, a new signing key or wrapping key is in use after this time.
-const ROTATION_MS: u64 = JWKS_MAX_AGE_MS + 2_000;
+const ROTATION_MS: u64 = JWKS_MAX_AGE_MS + 2_500;
 /// A request has ended and been replicated after this time.
 const REQUEST_MS: u64 = 300;
 /// An upper bound for the cells that the requests of a plan create.

@@ -198,7 +198,10 @@ impl NameTable {
         for (id, index) in &self.ids {
             // Replace from the end, so that the earlier offsets stay valid.
             for at in whole_word_positions(&output, id).into_iter().rev() {
-                output.replace_range(at..at + id.len(), self.name(*index));
+                // An ID such as `scopes/read` is readable as part of a path.
+                if !(id.contains('/') && output[..at].ends_with('/')) {
+                    output.replace_range(at..at + id.len(), self.name(*index));
+                }
                 about.push(*index);
             }
         }

@@ -395,16 +395,25 @@ impl Recorder {
 
     /// Records that the step which has just begun was not attempted.
     pub(crate) fn record_skip(&mut self, reason: &str) {
-        self.step =
-            self.writer.history.entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::Step { .. }));
+        self.step = self.last_step();
         self.record_no_effect(&format!("{}{reason}", skipped::PREFIX));
     }
 
     /// Replaces the title of the step which has just begun.
     pub(crate) fn retitle_last_step(&mut self, title: String) {
-        let entries = &self.writer.history.entries;
-        let step = entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::Step { .. }));
-        self.retitle_step(step, title);
+        self.retitle_step(self.last_step(), title);
+    }
+
+    /// The entry of the step which has just begun.
+    pub(crate) fn last_step(&self) -> Option<Index> {
+        self.writer.history.entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::Step { .. }))
+    }
+
+    /// Records that an earlier step has turned out to have no effect.
+    pub(crate) fn record_earlier_no_effect(&mut self, step: Option<Index>, reason: &str) {
+        let current = std::mem::replace(&mut self.step, step);
+        self.record_no_effect(reason);
+        self.step = current;
     }
 
     /// Records that the current step had no effect.

@@ -40,6 +40,10 @@ impl HealedCluster for Healed<'_> {
         self.0.run().names.workload.clone()
     }
 
+    fn add_verdicts(&self, invariant: &str, count: usize) {
+        self.0.run().tally.add_verdicts(invariant, count as u64);
+    }
+
     fn rng(&self) -> KeyedRng {
         self.0.run().chance
     }

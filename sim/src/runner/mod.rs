@@ -4,6 +4,7 @@
 pub mod actions;
 mod addresses;
 pub(crate) mod anchors;
+mod armed_faults;
 pub mod byzantine;
 mod cleanups;
 pub(crate) mod conditions;
@@ -81,6 +82,7 @@ pub struct RunState {
     pub names: NameBindings,
     pub targets: targets::StepTargets,
     pub app_outages: AppOutages,
+    armed_faults: armed_faults::ArmedFaults,
     /// All tokens that were issued. `named` gives the index of the token that a name of the plan stands for.
     pub tokens: Vec<MintedToken>,
     pub named: BTreeMap<String, usize>,
@@ -236,6 +238,7 @@ impl RunState {
             revocations: RevocationProbes::default(),
             names: NameBindings::default(),
             app_outages: AppOutages::default(),
+            armed_faults: Default::default(),
             targets: targets::StepTargets::default(),
             tokens: Vec::new(),
             named: BTreeMap::new(),

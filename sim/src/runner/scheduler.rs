@@ -66,6 +66,13 @@ impl PlanProgress {
     }
 
     /// The results of all plan entries that were reached.
+    /// Replaces the outcome of a step that has ended without an error.
+    pub(super) fn replace_outcome(&mut self, act: usize, outcome: String) {
+        if let Some(result) = self.results.iter_mut().rfind(|result| result.act == act && result.saw.is_ok()) {
+            result.saw = Ok(outcome);
+        }
+    }
+
     pub(crate) fn take_results(&mut self) -> Vec<PlanEntryResult> {
         for done in &mut self.results {
             if let (Ok(outcome), Some(why)) = (&mut done.saw, self.refused_unawaited.get(&done.act)) {

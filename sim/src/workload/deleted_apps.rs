@@ -4,13 +4,18 @@
 //! administrator chose that. Otherwise an account stays active if no node had ever excluded its user.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use symbolon_core::state::{Profile, ProvisioningTarget, View};
+use symbolon_core::time::Wall;
 
 use super::integrations::admitted_users;
 use super::population::DIRECTORY_USER;
 use crate::environment::receivers::host_of;
 use crate::environment::scim_app::ScimApp;
+
+/// Manual: "Symbolon keeps its URL and token for 14 days".
+const REMOVAL_PERIOD: Duration = Duration::from_secs(14 * 24 * 3600);
 
 /// What the workload has done to provisioned apps, and what it expects of the deleted ones.
 #[derive(Default)]
@@ -30,6 +35,8 @@ pub(crate) struct Deletion {
     /// The `sub` of each account that has to end up inactive, and of each that has to stay active.
     pub removed: BTreeSet<String>,
     pub kept: BTreeSet<String>,
+    /// After this time, the removals are no longer sent.
+    pub expiry: Wall,
     deactivates: bool,
 }
 
@@ -53,7 +60,9 @@ impl Deletion {
                 (&active & &disabled, active.iter().filter(|sub| admitted.contains_key(*sub)).cloned().collect())
             }
         };
-        Deletion { app: target.app.clone(), host: host_of(&target.url).to_owned(), removed, kept, deactivates }
+        let host = host_of(&target.url).to_owned();
+        let expiry = view.read.wall.after(REMOVAL_PERIOD);
+        Deletion { app: target.app.clone(), host, removed, kept, expiry, deactivates }
     }
 }
 

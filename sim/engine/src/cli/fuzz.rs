@@ -93,7 +93,9 @@ impl FuzzCommand {
         let read = |file: &PlanFile| Scenario::new(world, &file.path, file.text()?).map_err(UsageError);
         let scenario = self.scenario.as_ref().map(read).transpose()?;
         if let Some(dir) = &self.keep {
-            std::fs::create_dir_all(dir).map_err(|error| UsageError(format!("{}: {error}", dir.display())))?;
+            std::fs::create_dir_all(dir).map_err(|error| {
+                UsageError(format!("--keep requires a directory, but cannot create {}: {error}", dir.display()))
+            })?;
         }
         let cores = || thread::available_parallelism().map_or(1, NonZeroUsize::get);
         Ok(RunnerConfig {

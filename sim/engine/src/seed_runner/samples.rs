@@ -110,11 +110,15 @@ impl Minimums {
         self.min_judged.iter().chain(&self.min_runs).map(|minimum| minimum.invariant.as_str())
     }
 
-    /// Describes each minimum that this many runs have missed. An invariant without samples has a share of 0.
+    /// Describes each minimum that this many runs have missed. An invariant without samples misses all but 0.
     pub fn shortfalls(&self, totals: &SampleTotals, runs: u64) -> Vec<String> {
-        let mut shortfalls = Vec::new();
+        let is_counted = |minimum: &&Minimum| totals.0.contains_key(&minimum.invariant);
+        let uncounted = self.min_judged.iter().chain(&self.min_runs).filter(|it| it.percent > 0 && !is_counted(it));
+        let mut shortfalls = Vec::from_iter(uncounted.map(|Minimum { invariant, .. }| {
+            format!("`{invariant}` has a minimum, but counted no sample; the summary lists the invariants that did")
+        }));
 
-        for Minimum { invariant, percent: minimum } in &self.min_judged {
+        for Minimum { invariant, percent: minimum } in self.min_judged.iter().filter(is_counted) {
             let share = totals.0.get(invariant).map_or(0.0, InvariantTotals::judged_percent);
             if share < f64::from(*minimum) {
                 shortfalls.push(format!(
@@ -123,7 +127,7 @@ impl Minimums {
             }
         }
 
-        for Minimum { invariant, percent: minimum } in &self.min_runs {
+        for Minimum { invariant, percent: minimum } in self.min_runs.iter().filter(is_counted) {
             let share = percent(totals.0.get(invariant).map_or(0, |totals| totals.runs), runs);
             if share < f64::from(*minimum) {
                 shortfalls.push(format!(

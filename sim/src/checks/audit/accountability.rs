@@ -76,6 +76,8 @@ pub(crate) fn await_audit_repair(cluster: &mut dyn HealedCluster) {
     let since_ms = cluster.now(nodes[0]).wall.0 as i64 - view.audit_retention().as_millis() as i64;
     let all = BTreeSet::from_iter(nodes.iter().filter_map(|node| cluster.audit_keys(*node, since_ms)).flatten());
     let deadline_ms = cluster.at_ms() + BASE_TIMEOUT_MS + 2 * cluster.plan().gossip.heartbeat_ms();
+    cluster.add_verdicts(INVARIANT.name, all.len() * (nodes.len() - 1));
+
     for node in nodes {
         while let Some(keys) = cluster.audit_keys(node, since_ms)
             && let missing @ 1.. = all.iter().filter(|key| keys.binary_search(key).is_err()).count()

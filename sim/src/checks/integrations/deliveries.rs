@@ -24,6 +24,8 @@ pub(crate) fn await_deliveries(cluster: &mut dyn HealedCluster) {
     }
     let since_ms = cluster.now(node).wall.0 as i64 - view.audit_retention().as_millis() as i64;
     let log = view.webhooks().next().and_then(|_| cluster.audit_keys(node, since_ms)).unwrap_or_default();
+    cluster.add_verdicts(webhooks::INVARIANT.name, log.len());
+
     // An exponential backoff is at most as long as the failures before it.
     let mut deadline_ms = 2 * cluster.at_ms() + BASE_TIMEOUT_MS;
     let mut may_approve = true;

@@ -30,7 +30,7 @@ pub(super) fn find_violation(model: &Model, plan: &Plan, node: usize, now: Now) 
         && model.nodes.iter().all(|it| !it.is_leaving);
 
     let problem = find_wrong_account(model, plan, node, now)
-        .or_else(|| find_wrong_account_of_deleted_app(model).filter(|_| is_intact))?;
+        .or_else(|| find_wrong_account_of_deleted_app(model, now).filter(|_| is_intact))?;
     Some(INVARIANT.violation(problem))
 }
 
@@ -48,7 +48,7 @@ fn find_wrong_account(model: &Model, plan: &Plan, node: usize, now: Now) -> Opti
 }
 
 /// An account of a deleted app that contradicts the administrator's choice.
-fn find_wrong_account_of_deleted_app(model: &Model) -> Option<String> {
+fn find_wrong_account_of_deleted_app(model: &Model, now: Now) -> Option<String> {
     let (apps, receivers) = (&model.integrations.deleted_apps, model.integrations.receivers.state());
     let mut judged = apps.deletions.iter().filter(|deletion| {
         apps.interventions[&deletion.app] == 2 && !receivers.hosts_with_late_writes.contains(&deletion.host)
@@ -58,7 +58,7 @@ fn find_wrong_account_of_deleted_app(model: &Model) -> Option<String> {
             let sub = text(&account["externalId"]);
             let was_excluded = || apps.excluded.contains(&(deletion.app.clone(), sub.to_owned()));
             let problem = match account["active"] == true {
-                true if deletion.removed.contains(sub) => "is still active",
+                true if deletion.removed.contains(sub) && now.wall < deletion.expiry => "is still active",
                 false if deletion.kept.contains(sub) && !was_excluded() => "was deactivated instead of kept",
                 _ => return None,
             };

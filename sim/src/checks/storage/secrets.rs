@@ -31,6 +31,8 @@ struct SecretLeakCheck {
     encrypts_frames: bool,
     fragments: HashSet<Fragment, FixedState>,
     filter: BloomFilter,
+    /// The frames, batches and log events that were scanned.
+    verdicts: u64,
 }
 
 /// A Bloom filter with a single hash function. If a fragment's bit is not set, it belongs to no secret.
@@ -70,6 +72,7 @@ impl SecretLeakCheck {
             encrypts_frames: scans_frames(plan),
             fragments: HashSet::default(),
             filter: BloomFilter::default(),
+            verdicts: 0,
         }
     }
 
@@ -91,7 +94,12 @@ impl Check for SecretLeakCheck {
         }
     }
 
+    fn verdicts(&self) -> u64 {
+        self.verdicts
+    }
+
     fn observe(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        self.verdicts += u64::from(!matches!(observation, Observation::Secrets(_)));
         match observation {
             Observation::Secrets(secrets) => {
                 for secret in *secrets {

@@ -64,8 +64,9 @@ fn other_outcome(reason: &str) -> Option<&str> {
     let is_outcome = ["stopped at ", "not sent, "].iter().any(|prefix| reason.starts_with(prefix));
     let known = || OTHER_OUTCOMES.iter().find(|(error, _)| reason.ends_with(error)).map(|(_, outcome)| *outcome);
     // The HTTP client starts a transport error with the request, as in "GET /readyz on n1: …".
+    // A name in the path can contain a space.
     let is_transport_error =
-        matches!(reason.splitn(4, ' ').collect::<Vec<_>>()[..], [_, path, "on", _] if path.starts_with('/'));
+        reason.split_once(' ').is_some_and(|(_, rest)| rest.starts_with('/') && rest.contains(" on "));
     let failed = is_transport_error.then_some("outcome unknown, the connection failed");
     is_outcome.then_some(reason).or_else(known).or(failed)
 }

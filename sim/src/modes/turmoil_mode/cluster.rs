@@ -458,7 +458,9 @@ impl SimulatedCluster for TurmoilWorld {
     }
 
     fn arm_store_fault(&mut self, node: usize, fault: StoreFault) -> bool {
+        self.disarm_store_fault(node);
         self.hosts[node].disk().sqlite.arm(Some(fault));
+        self.run.record_armed_fault(node);
         true
     }
 
@@ -580,7 +582,7 @@ impl SimulatedCluster for TurmoilWorld {
 
     fn clear_up(&mut self) {
         self.network.state().is_healed = true;
-        self.hosts.iter().for_each(|host| host.disk().sqlite.arm(None));
+        (0..self.hosts.len()).for_each(|node| self.disarm_store_fault(node));
     }
 
     fn bring(&mut self, sealed: ForgedFrame) {

@@ -31,6 +31,14 @@ impl TurmoilWorld {
         }
     }
 
+    /// Removes the fault that waits for a point in this node's store, if there is one.
+    pub(super) fn disarm_store_fault(&mut self, node: usize) {
+        let unreached = self.hosts[node].disk().sqlite.arm(None);
+        if unreached.is_some() {
+            self.run.record_unreached_fault(node);
+        }
+    }
+
     /// Checks that each running node keeps verifying its database.
     pub(super) fn check_scrubs(&self) {
         for (host, pause) in self.hosts.iter().zip(&self.pauses) {

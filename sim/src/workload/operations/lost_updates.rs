@@ -110,7 +110,9 @@ async fn submit_stale_form(cx: &Client, target: EditedObject) -> Outcome {
     };
     let typed = as_text(&difference.toggle_patch(&shown, original));
     let button = if target == Policies { "save" } else { "" };
-    let request = form.submit(&path, &[(input, &typed), ("action", button)]);
+    // Without this, the status 409 would ask to confirm that the new address is unverified.
+    let effect = if key == "email" { "unverified-address" } else { "" };
+    let request = form.submit(&path, &[(input, &typed), ("action", button), ("confirm_effect", effect)]);
     let outcome = reading.write(key, difference, &shown, request).await;
     let facts = Vec::from_iter(target.fields_for_key(key).map(|field| field.fact));
     reading.check_conflict(outcome, 409, &facts)

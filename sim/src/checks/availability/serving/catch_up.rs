@@ -63,7 +63,10 @@ impl ClusterSample<'_> {
                 continue;
             }
 
-            if let Some(change) = Self::missing_change(view, theirs, *wall) {
+            // A peer whose clock was far ahead may have deleted the entries that had expired by that clock.
+            let far_ahead = serving.nodes[peer].far_ahead_reading.filter(|(at_ms, _)| *at_ms >= gap.at_ms);
+            let expired = far_ahead.map_or(*wall, |(_, wall_ms)| Wall(wall_ms).max(*wall));
+            if let Some(change) = Self::missing_change(view, theirs, expired) {
                 bail!(
                     "validates credentials without {change}, which its reachable peer {} had stored when {} {}, at {}",
                     self.plan.nodes[peer],

@@ -66,6 +66,10 @@ impl ClockHistory {
         at_ms > self.steady_since_ms + DETECTION_DELAY_MS
     }
 
+    pub(super) fn may_have_stepped_after(&self, at_ms: u64) -> bool {
+        self.steady_since_ms > at_ms
+    }
+
     /// Whether a reply of this peer can change the record.
     pub(super) fn awaits_reply(&self, peer: usize) -> bool {
         self.disputes.contains_key(&peer) || !(self.is_proven || self.confirming.contains(&peer))

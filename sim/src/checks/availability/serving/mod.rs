@@ -100,6 +100,8 @@ struct NodeHistory {
     /// The clock has had a fault since the node last served with a correct one.
     may_doubt_clock: bool,
     was_far_ahead: bool,
+    /// The latest sample at which the clock was more than a day fast, and its reading.
+    far_ahead_reading: Option<(u64, u64)>,
     may_be_unconfirmed: bool,
     /// The node has certainly been absent, and nothing can have ended its wait.
     is_absent: bool,
@@ -282,7 +284,10 @@ impl<'a> ClusterSample<'a> {
         self.record_clock(&mut history.clock, node, history.faults.is_paused);
         history.gaps.sample_clock(self.at_ms, wall_ms);
         history.may_doubt_clock |= faults.clock_fault.is_some();
-        history.was_far_ahead |= wall_ms > calendar_ms + DAY_MS;
+        if wall_ms > calendar_ms + DAY_MS {
+            history.was_far_ahead = true;
+            history.far_ahead_reading = Some((self.at_ms, wall_ms));
+        }
         let (low_ms, high_ms) = history.wall_range_ms.unwrap_or((wall_ms, wall_ms));
         history.wall_range_ms = Some((low_ms.min(wall_ms), high_ms.max(wall_ms)));
 

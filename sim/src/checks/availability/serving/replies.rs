@@ -194,7 +194,9 @@ impl ServingCheck {
         // The delay of a request, or of its reply's handling, looks like a difference between the clocks.
         let link = history.links.get(peer).copied().unwrap_or_default();
         let is_delayed = at_ms > requested_ms + drift_ms / 2 || conditions.faults(node).is_paused;
-        if is_delayed || link.different_clock.was_active_since(requested_ms) {
+        // So does a step of both clocks during the exchange.
+        let has_stepped = history.clock.may_have_stepped_after(requested_ms);
+        if is_delayed || has_stepped || link.different_clock.was_active_since(requested_ms) {
             history.clock.record_possible_vote(at_ms, peer);
         }
 

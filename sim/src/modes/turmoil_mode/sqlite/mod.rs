@@ -110,8 +110,9 @@ impl SqliteDisk {
     }
 
     /// Replaces or cancels the fault that waits for its point.
-    pub(super) fn arm(&self, fault: Option<StoreFault>) {
-        self.hook.state().armed = fault;
+    /// Returns the fault that was still waiting.
+    pub(super) fn arm(&self, fault: Option<StoreFault>) -> Option<StoreFault> {
+        std::mem::replace(&mut self.hook.state().armed, fault)
     }
 
     fn fault_points(&self) -> FaultPoints {
@@ -240,10 +241,12 @@ impl SqliteDisk {
         Ok(Some(index))
     }
 
-    /// The position file is never synced, so a power loss may leave only a part of it.
+    /// The position file is never synced, so a power loss may leave only a part of it. One that reveals a rollback was
+    /// written before that rollback, and is on the disk by now.
     fn tear_position_file(&mut self, image: &mut Image) {
         let rng = self.next_rng();
-        if let Some(content) = image.0.get_mut(POSITION_FILE).filter(|_| rng.permille(250)) {
+        let is_ahead = self.contents.side.position > self.contents.position();
+        if let Some(content) = image.0.get_mut(POSITION_FILE).filter(|_| !is_ahead && rng.permille(250)) {
             content.truncate(rng.at(0).below(content.len() as u64) as usize);
         }
     }

@@ -155,7 +155,27 @@ impl SqliteDisk {
         self.install(&image, self.contents.after_loss())?;
 
         self.restore(&backup, true, &node.verifier())?;
-        self.restore(&backup, false, &node.verifier())
+        self.restore(&backup, false, &node.verifier())?;
+        self.try_restore_over_unreadable_database(backup.image.database().context("the backup is empty")?, node)
+    }
+
+    /// SQLite cannot checkpoint such a database, so its write-ahead log must move aside with it.
+    fn try_restore_over_unreadable_database(&self, backup: &[u8], node: &RunningReplica) -> Result<()> {
+        let unreadable = [b'x'; 200];
+        let log = format!("{DATABASE}-wal");
+        self.directory.write(DATABASE, &unreadable)?;
+        self.directory.write(&log, &unreadable)?;
+        self.directory.write("copy", backup)?;
+
+        let path = self.directory.path(DATABASE);
+        let kept = LockedDatabase::acquire(&path)?.restore(&self.directory.path("copy"), node.now.wall)?;
+        ensure!(
+            kept.map(fs::read).transpose()?.is_some_and(|it| it == unreadable),
+            "the former database is not kept"
+        );
+        ensure!(!self.directory.path(&log).exists(), "the restored database has the former write-ahead log");
+        ensure!(store::is_unconfirmed(&path, node.keys.node())?, "the restored database is not marked");
+        Ok(())
     }
 
     /// The store must refuse these files, and must not mistake any but a damaged database for one that it may replace.

@@ -147,6 +147,7 @@ impl SqliteDisk {
             Some(durable) => durable,
             None => self.verify_written(group).map(|()| ids.len())?,
         };
+        self.tally.add_verdicts("storage", 1);
         Ok(WriteResult { durable, reports: log.reports })
     }
 
