@@ -213,7 +213,8 @@ impl Replica {
     /// Removes the keys that nothing needs any more, and their names.
     fn retire_wrapping_keys(&mut self) {
         // A node that boots with a fast clock does not doubt it yet, and would retire a key that is still needed.
-        if is_confirmed_by_majority(&self.gossip) {
+        // One that has not caught up may lack a peer's report that the key is still in use.
+        if is_confirmed_by_majority(&self.gossip) && self.journal.head().is_caught_up {
             let expired = self.wrapping.take_expired_keys(self.journal.head(), self.clock.wall());
             expired.into_iter().for_each(|id| self.retire_wrapping_key(id));
         }

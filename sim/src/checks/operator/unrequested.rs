@@ -17,7 +17,7 @@ use crate::plan::StepAction;
 
 /// A node has carried out a command after this time, unless it was paused or its disk was slow.
 const COMMAND_TIMEOUT_MS: u64 = 20_000;
-/// Manual: "the old one is dropped 30 days after its last use".
+/// Manual: "the old one is dropped 30 days after its last use", which is not before its successor's creation.
 const WRAPPING_KEY_OVERLAP: Duration = Duration::from_secs(30 * 24 * 3600);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -36,6 +36,8 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 
 /// Manual: "A node with more than 16 incarnations closes all but the newest 8."
 const MAX_INCARNATIONS: usize = 16;
+/// Manual: "With more than 128 incarnations, … it closes the oldest without waiting".
+const MAX_WAITING_INCARNATIONS: usize = 128;
 const OPEN_INCARNATIONS: usize = 8;
 /// Manual: an incarnation "is the time of the start in milliseconds, followed by 20 random bits".
 const INCARNATION_RANDOM_BITS: u32 = 20;
@@ -146,7 +148,7 @@ fn check_vector_length(view: &View, now: Wall) -> Result<()> {
         let last_to_close = entries.iter().nth_back(OPEN_INCARNATIONS);
         let may_wait = last_to_close.is_some_and(|(it, _)| Wall(it.incarnation.0 >> INCARNATION_RANDOM_BITS) > past);
 
-        let is_short = entries.len() <= MAX_INCARNATIONS + 1 || may_wait;
+        let is_short = entries.len() <= 1 + if may_wait { MAX_WAITING_INCARNATIONS } else { MAX_INCARNATIONS };
         let has_one_closing = entries.iter().skip(1).all(|(_, seq)| *seq < MAX_SEQ);
         ensure!(is_short && has_one_closing, "the version vector keeps obsolete incarnations: {entries:?}");
     }
