@@ -76,7 +76,7 @@ fn plan_that_would_measure_nothing_or_skip_a_step_is_rejected() {
     for (step, expected_code, problem) in [
         ("{ on = 'n1', do = { define-scope = 'read' } }", 1, "nothing was measured"),
         ("{ at = '21s', on = 'n1', do = { restart = true }, when = { event = 'part' } }", 1, "had no effect"),
-        ("{ at = '21s', on = 'n1', do = { crash-at = 'after-commit' } }", 2, "turmoil"),
+        ("{ at = '21s', on = 'n1', do = { crash-at = 'after-commit' } }", 2, "not supported in core mode"),
     ] {
         std::fs::write(&plans[0], format!("story = 's'\nnodes = 2\nstep = [{step}]")).expect("it is writable");
         let (code, output) = costs(&plans, &options);
