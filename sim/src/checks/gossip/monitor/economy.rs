@@ -36,8 +36,8 @@ const MAX_FUTILE_ROUNDS_PER_INTERVAL: u64 = 5;
 /// What a process has sent to one peer.
 #[derive(Default)]
 pub(super) struct Copies {
-    /// How often each item was sent, by its hash.
-    counts: BTreeMap<u64, u8>,
+    /// How often each item was sent, by its kind and hash.
+    counts: BTreeMap<(&'static str, u64), u8>,
     /// The number of the latest delta, and the number of cells in each of its parts.
     delta: (u64, Vec<usize>),
     /// When the first part of that delta was sent.
@@ -46,6 +46,8 @@ pub(super) struct Copies {
     is_delta_pushed: bool,
     /// Whether the peer's last message had a part. Until its delta is complete, it acknowledges no cells.
     is_peer_sending: bool,
+    /// Whether that part was not the last of its delta.
+    is_peer_sending_parts: bool,
     /// The digests of the records and of the expiring entries in the peer's last message.
     peer_digests: Option<(Digest, Digest)>,
     /// For each of the [`repair_fields`], the number of consecutive messages that had it.
@@ -121,6 +123,7 @@ fn progress(message: &Message) -> u64 {
 impl Copies {
     pub(super) fn record_arrival(&mut self, message: &Message) {
         self.is_peer_sending = message.part.is_some();
+        self.is_peer_sending_parts = message.part.as_ref().is_some_and(|part| !part.last);
         self.peer_digests = Some((message.record_digest, message.expiring));
         if message.resync {
             self.repairs[0] = 0; // The peer requested the whole vector, and its requests are counted separately.
@@ -140,6 +143,14 @@ impl Copies {
     /// delta of several parts, the sender restarts its own with a newer vector."
     fn replaces_pushed_delta(&self, message: &Message) -> bool {
         self.delta.0 != message.number && self.is_delta_pushed && self.is_peer_sending
+    }
+
+    /// Forgets the cells of a delta that restarts to acknowledge the peer's delta of several parts. Each such delta of
+    /// the peer justifies one more copy.
+    fn record_restart(&mut self, message: &Message) {
+        if message.part.is_some() && self.delta.0 != message.number && self.is_peer_sending_parts {
+            self.counts.retain(|(kind, _), _| *kind != "cell");
+        }
     }
 
     /// Records a part, and returns the number of cells that precede it in its delta.
@@ -228,9 +239,10 @@ impl GossipMonitor {
         // A node whose rounds fail asks for everything that it has not acknowledged.
         let is_working = self.is_working(frame.from, frame.to);
         let (peer, copies) = (scene.name(frame.to), &mut self.processes[frame.from].links[frame.to].copies);
+        copies.record_restart(message);
         let is_counted = |(kind, _): &(&str, u64)| is_working && !(*kind == "cell" && copies.is_peer_sending);
         for (kind, hash) in BTreeSet::from_iter(items(message, &frame.view).filter(is_counted)) {
-            let count = copies.counts.entry(hash).or_default();
+            let count = copies.counts.entry((kind, hash)).or_default();
             *count = count.saturating_add(1);
             if *count > MAX_COPIES {
                 return Err(INVARIANT.violation(format!(
