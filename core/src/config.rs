@@ -99,10 +99,10 @@ pub const MAX_WRAPPING_KEYS: usize = 64;
 pub const MAX_SESSION_CLIENTS: usize = 64;
 /// The most callers that may wait in the ledger for the disk; further callers are answered "busy".
 pub const MAX_WAITING: usize = 16_384;
-/// Cutoffs are remembered this long. No session or token that a cutoff ends lives longer.
-pub const CUTOFF_TTL: Duration = Duration::from_secs(30 * 24 * 3600);
-/// The longest time for which people stay signed in. It is a day less than [`CUTOFF_TTL`], so that a cutoff outlives the
-/// last access token of a session, and sessions that a node opened before the cutoff reached it.
+/// No session cookie or OAuth token is valid for longer, so the keys that protect them are kept for this long.
+pub const MAX_CREDENTIAL_TTL: Duration = Duration::from_secs(30 * 24 * 3600);
+/// The longest time for which users stay signed in. It leaves a day of [`MAX_CREDENTIAL_TTL`] for the last access token
+/// of a session.
 pub const MAX_STAY_TTL: Duration = Duration::from_secs(29 * 24 * 3600);
 /// No cookie of a session is valid for longer than this after the session's first sign-in, however often the user
 /// signs in again. Sign-outs and retired signing keys are therefore kept for this long.
@@ -121,7 +121,7 @@ pub const MAX_PENDING_COOKIE_BYTES: usize = 3000;
 /// The longest value of the `Remote-Groups` header.
 pub const MAX_REMOTE_GROUPS_BYTES: usize = 3072;
 /// The most single revocations per day for one owner, such as of the tokens that one client holds for one person. One
-/// more revokes everything of this owner, with a cutoff.
+/// more revokes everything of this owner.
 pub const MAX_VOIDED: u32 = 1024;
 /// The most authorization codes that apps may redeem for one person within a day; the next one signs the person out
 /// everywhere.
@@ -145,7 +145,7 @@ pub const MAX_INVITATIONS: usize = 64;
 pub const MAX_FRAMES_OF_PEER: u32 = 2;
 /// The lifetime of an invitation.
 pub const INVITATION_TTL: Duration = Duration::from_secs(3600);
-/// The longest lifetime of a reusable invitation. It is less than [`CUTOFF_TTL`], because cutoffs invalidate invitations.
+/// The longest lifetime of a reusable invitation.
 pub const MAX_USER_INVITATION_TTL: Duration = Duration::from_secs(28 * 24 * 3600);
 /// How long a reusable invitation and its uses stay listed after its expiry, at least.
 pub const USER_INVITATION_RETENTION: Duration = Duration::from_secs(30 * 24 * 3600);

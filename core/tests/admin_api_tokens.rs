@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::config::CUTOFF_TTL;
+use symbolon_core::config::MAX_CREDENTIAL_TTL;
 use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::{LinkPurpose, MakeLink, ReadLink};
 use symbolon_core::replica::{Row, Table};
@@ -46,10 +46,10 @@ fn access(cluster: &mut Cluster, index: usize, token: &CreatedApiToken) -> Resul
     cluster.ask(index, auth_request(token))
 }
 
-/// The answer of a view at a later time, when all cutoffs have been forgotten.
+/// The answer of a view at a later time, when all expiring entries are gone.
 fn access_after(cluster: &Cluster, token: &CreatedApiToken, after: Duration) -> Result<TokenAccess, ApiTokenFault> {
     let (node, now) = (&cluster.nodes[0], cluster.now(0));
-    let view = View { entries: ExpiringMap::new(now.wall.after(CUTOFF_TTL)), ..View::clone(&node.view) };
+    let view = View { entries: ExpiringMap::new(now.wall.after(MAX_CREDENTIAL_TTL)), ..View::clone(&node.view) };
     try_from_view(&auth_request(token), &view, Now { wall: now.wall.after(after), ..now }, &node.crypto)
         .expect("a known token")
 }
@@ -97,7 +97,7 @@ fn token_works_on_any_node_until_it_expires_and_only_its_hash_is_stored() {
 }
 
 #[test]
-fn ended_token_stays_ended_after_a_later_concurrent_transfer_and_without_cutoffs() {
+fn ended_token_stays_ended_after_a_later_concurrent_transfer() {
     for (event, end) in REVOKING_EVENTS {
         let mut cluster = cluster(2);
         let token = create_token(&mut cluster, 0);
@@ -111,7 +111,7 @@ fn ended_token_stays_ended_after_a_later_concurrent_transfer_and_without_cutoffs
         for index in [0, 1] {
             assert_eq!(access(&mut cluster, index, &token), Err(ApiTokenFault::Revoked), "{event}");
         }
-        assert_eq!(access_after(&cluster, &token, 2 * CUTOFF_TTL), Err(ApiTokenFault::Revoked), "{event}");
+        assert_eq!(access_after(&cluster, &token, 2 * MAX_CREDENTIAL_TTL), Err(ApiTokenFault::Revoked), "{event}");
         let successor = create_token(&mut cluster, 0);
         assert!(access(&mut cluster, 0, &successor).is_ok(), "{event}");
     }
@@ -126,7 +126,7 @@ fn token_that_is_created_and_transferred_across_a_partition_ends_too() {
         let token = create_token(&mut cluster, 1);
         cluster.ask(1, transfer(&token, "ben")).expect("it is active on this side");
         cluster.heal(0, 1, 20_000);
-        assert_eq!(access_after(&cluster, &token, 2 * CUTOFF_TTL), Err(ApiTokenFault::Revoked), "{event}");
+        assert_eq!(access_after(&cluster, &token, 2 * MAX_CREDENTIAL_TTL), Err(ApiTokenFault::Revoked), "{event}");
     }
 }
 
@@ -139,10 +139,6 @@ fn each_recovery_revokes_only_the_tokens_created_before_it() {
     let mut cluster = cluster(1);
     for round in 0..3 {
         let token = create_as_ada(&mut cluster, 0, "deploy");
-        // The first record is like those of earlier releases, which lack this field.
-        let record = cluster.nodes[0].view.get::<ApiToken>(&token.id).expect("it exists");
-        assert_eq!(record.recoveries.is_none(), round == 0);
-
         cluster.expect_ok(0, EndSessions { user: "ben".into() });
         assert!(access(&mut cluster, 0, &token).is_ok(), "round {round}");
         cluster.expect_ok(0, EndSessions { user: "ada".into() });
@@ -225,7 +221,7 @@ fn accepting_a_backup_ends_its_tokens() {
     assert_eq!(access(&mut cluster, 0, &token), Err(ApiTokenFault::NotReady));
     cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
     cluster.run_ms(40_000);
-    assert_eq!(access_after(&cluster, &token, 2 * CUTOFF_TTL), Err(ApiTokenFault::Revoked));
+    assert_eq!(access_after(&cluster, &token, 2 * MAX_CREDENTIAL_TTL), Err(ApiTokenFault::Revoked));
 }
 
 #[test]

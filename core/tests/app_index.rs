@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use symbolon_core::crdt::{Incarnation, MAX_ARRIVALS, NodeId, ReplicaId};
+use symbolon_core::crdt::MAX_ARRIVALS;
 use symbolon_core::state::{
-    AppIndex, AppListing, ClientAuthMethod, Consent, CutoffSubject, CutoffVector, EntryId, ListedSession, Profile,
-    Sub, list_entry_expiry, list_entry_id,
+    AppIndex, AppListing, ClientAuthMethod, Consent, EntryId, ListedSession, Profile, RevocationMark, Sub,
+    list_entry_expiry, list_entry_id,
 };
 use symbolon_core::time::Wall;
 
@@ -45,7 +45,7 @@ impl Fixture {
         let sid = std::array::from_fn(|_| self.random_below(256) as u8);
         self.sessions.push((number, sid));
         let (now, ends) = (self.world.now, self.world.now.after(Duration::from_secs(3600)));
-        let known = self.world.view.cutoffs(&Consent::cutoff_subjects(&name(number), client));
+        let known = self.world.view.stamp(&RevocationMark::of_access(&name(number), client));
         let line = AppListing { client, sid, stays_connected, ..AppListing::default() }.write(now, ends, &known);
         self.world.view.entries.insert(list_entry_expiry(ends), list_entry_id(sub(number)), line);
     }
@@ -55,15 +55,9 @@ impl Fixture {
         let sid = std::array::from_fn(|_| self.random_below(256) as u8);
         self.sessions.push((number, sid));
         let (since, expires) = (self.world.now, self.world.now.after(Duration::from_secs(600)));
-        let known = self.world.view.cutoffs(&[CutoffSubject::Everybody, CutoffSubject::User(&name(number))]);
+        let known = self.world.view.stamp(&[RevocationMark::Cluster, RevocationMark::User(&name(number))]);
         let list = ListedSession { sid, since, expires, browser: 0, address: None }.write(&known);
         self.world.view.entries.insert(list_entry_expiry(expires), list_entry_id(sub(number)), list);
-    }
-
-    fn add_cutoff(&mut self, subject: CutoffSubject<'_>) {
-        let writer = ReplicaId { node: NodeId([1; 16]), incarnation: Incarnation(1) };
-        let (expiry, number) = (self.world.now.after(Duration::from_secs(99_999)), self.rng_state);
-        self.world.view.entries.insert(expiry, subject.entry(), CutoffVector::singleton(writer, number).write());
     }
 
     /// Applies a random operation to a random user.
@@ -72,12 +66,12 @@ impl Fixture {
         match self.random_below(14) {
             0 | 1 => self.add_user(number),
             2 => {
-                let known = self.world.view.cutoffs(&Consent::cutoff_subjects(&name(number), app)).to_text();
+                let known = self.world.view.stamp(&RevocationMark::of_access(&name(number), app)).to_text();
                 let consent = Consent { known, given: self.world.now, sub: Some(sub(number)), ..Consent::default() };
                 self.world.put(&Consent::id(&name(number), app), &consent);
             }
-            3 => self.add_cutoff(CutoffSubject::Access { user: &name(number), client: app }),
-            4 => self.add_cutoff(CutoffSubject::User(&name(number))),
+            3 => self.world.write_mark(RevocationMark::Access { user: &name(number), client: app }),
+            4 => self.world.write_mark(RevocationMark::User(&name(number))),
             5 if !self.sessions.is_empty() => {
                 let at = self.random_below(self.sessions.len() as u64) as usize;
                 let (expiry, (_, sid)) = (self.world.now.after(Duration::from_secs(99_999)), self.sessions[at]);

@@ -180,7 +180,7 @@ fn stored_status_of_an_enabled_user_with_former_subjects_is_not_a_denial() {
     }
 }
 
-/// Deletes eva, without the cutoff: her absence ends her sessions as well.
+/// Deletes eva, without a revocation: her absence ends her sessions as well.
 fn delete_eva(flow: &mut Flow) {
     let Outcome::Done { changes, .. } = flow.world.decide(&DeleteUser { name: "eva".into() }) else {
         panic!("she exists")

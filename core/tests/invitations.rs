@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use symbolon_core::admin::*;
 use symbolon_core::config::{
-    CUTOFF_TTL, Config, MAX_INVITATION_GROUPS, MAX_INVITATION_USES, MAX_OPEN_USER_INVITATIONS,
+    Config, MAX_CREDENTIAL_TTL, MAX_INVITATION_GROUPS, MAX_INVITATION_USES, MAX_OPEN_USER_INVITATIONS,
     MAX_USER_INVITATION_TTL, USER_INVITATION_RETENTION, Upstream,
 };
 use symbolon_core::request::{
@@ -145,7 +145,7 @@ fn creation_is_refused_beyond_each_limit_and_for_roles() {
     let ids: Vec<_> = (0..MAX_OPEN_USER_INVITATIONS).map(|_| cluster.ask(0, longest()).expect("room").id).collect();
     assert!(cluster.ask(0, longest()).is_err());
     cluster.ask(0, RevokeInvitation { id: ids[0].clone() }).expect("it exists");
-    assert!(cluster.ask(0, longest()).is_ok() && MAX_USER_INVITATION_TTL < CUTOFF_TTL);
+    assert!(cluster.ask(0, longest()).is_ok() && MAX_USER_INVITATION_TTL < MAX_CREDENTIAL_TTL);
 }
 
 #[test]

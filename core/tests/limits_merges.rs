@@ -49,13 +49,6 @@ impl Generator {
         vec![self.below(3) as u8; self.size(max)]
     }
 
-    fn cutoffs(&mut self) -> EntryValue {
-        let first = self.below(600);
-        let names =
-            (first..first + self.size(MAX_ENTRY_BYTES / 32)).map(|at| (replica(at), 1 + self.below(9) as u64));
-        CutoffVector(names.collect()).write()
-    }
-
     fn session_clients(&mut self) -> EntryValue {
         let count = self.size(MAX_SESSION_CLIENTS);
         let apps = (0..count).map(|_| (self.text(MAX_ID_BYTES), self.below(2) == 0)).collect();
@@ -81,9 +74,8 @@ impl Generator {
         let (since, expires) = (Wall(1_000 * self.below(9) as u64), Wall(1_000 * self.below(900) as u64));
         let address = Some("2001:db8::1".parse().expect("an address"));
         match self.below(2) {
-            0 => {
-                ListedSession { sid: self.id(), since, expires, browser: 1, address }.write(&KnownCutoffs::default())
-            }
+            0 => ListedSession { sid: self.id(), since, expires, browser: 1, address }
+                .write(&RevocationStamp::default()),
             _ => AppListing {
                 client: &self.text(9),
                 sid: self.id(),
@@ -91,7 +83,7 @@ impl Generator {
                 stays_connected: false,
                 token_expires: Some(Wall(1)),
             }
-            .write(since, expires, &KnownCutoffs::default()),
+            .write(since, expires, &RevocationStamp::default()),
         }
     }
 
@@ -104,7 +96,7 @@ impl Generator {
             | EntryKind::USED_FACTOR
             | EntryKind::SUBMISSION
             | EntryKind::DELIVERED_LOGOUT => EntryValue::default(),
-            EntryKind::CUTOFF => self.cutoffs(),
+            EntryKind::REVOCATION_NOTICE => EntryValue::new(&[self.below(9) as u8; 40]),
             EntryKind::REDEMPTION => EntryValue::new(&[self.below(2) as u8; REDEMPTION_BYTES]),
             EntryKind::USER_CODE => {
                 let (request, answer) = (vec![self.below(2) as u8; 2048], self.bytes(2046));

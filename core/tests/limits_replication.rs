@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use symbolon_core::admin::{EditClient, EditUser, EndSessions, SetWrappingKey};
 use symbolon_core::config::{MAX_APP_ORIGINS, MAX_CELL_ID_BYTES, MAX_MCP_CLIENT_ENTRIES, MAX_SAML_ACS_URLS};
 use symbolon_core::config::{MAX_SAML_ATTRIBUTES, MAX_SESSION_CLIENTS, MAX_VALUE_BYTES, MAX_WRAPPING_KEYS};
-use symbolon_core::crdt::{Digest, EPOCH_MS, Hlc, Incarnation, ReplicaId};
+use symbolon_core::crdt::{Digest, EPOCH_MS, Hlc};
 use symbolon_core::crypto::Secret32;
 use symbolon_core::oauth::SendLogoutTokens;
 use symbolon_core::replica::Table;
@@ -83,7 +83,7 @@ fn stored_entry_that_peers_refuse_is_withheld_and_reported() {
 
     let mut entries = cluster.view(0).entries.clone();
     assert!(entries.purge(cluster.now(0).wall.after(HOUR)).contains(&id), "it expires");
-    assert_eq!(entries.over_limit().count(), 0);
+    assert_eq!(entries.withheld().count(), 0);
 
     let expiry = cluster.now(2).wall.after(HOUR);
     cluster.ask(2, RevokeAll(vec![(id, expiry)]));
@@ -106,7 +106,7 @@ fn stored_cell_whose_id_peers_refuse_is_discarded_and_reported() {
         disk.insert((Table::Marks, row::mark_key(author)), row::encode_mark(dot.seq, None));
     }
     let meta = disk.get_mut(&(Table::Meta, row::META_KEY.to_vec())).expect("every store has it");
-    let digest = Digest::of(&[&cells.root().0[..], &CutoffVector(cells.vector().clone()).to_bytes()].concat());
+    let digest = Digest::of(&[&cells.root().0[..], &WriteVector(cells.vector().clone()).to_bytes()].concat());
     *meta = row::encode_meta(&row::MetaRow { digest, ..row::read_meta(meta).expect("valid") });
 
     cluster.boot(0).expect("the store opens");
@@ -115,37 +115,6 @@ fn stored_cell_whose_id_peers_refuse_is_discarded_and_reported() {
     assert!(
         matches!(&oversized(&cluster, 0)[..], [OversizedValue::Cell(name)] if name.starts_with("key_statuses/x"))
     );
-}
-
-/// The user's cutoffs after a revocation in each of these runs of a node.
-fn cutoffs_of_runs(cluster: &Cluster, index: usize, runs: u64) -> EntryValue {
-    let (node, number) = (cluster.nodes[index].keys.node(), Hlc::at(cluster.now(index).wall).0);
-    CutoffVector((1..=runs).map(|run| (ReplicaId { node, incarnation: Incarnation(run) }, number)).collect()).write()
-}
-
-#[test]
-fn any_number_of_stored_cutoffs_replicates_and_revokes() {
-    let id = CutoffSubject::User(USER).entry();
-    for (runs, is_saturated) in [([130, 200], false), ([600, 600], true), ([1100, 2000], true)] {
-        let mut cluster = Cluster::with_nodes(3);
-        let session = cluster.sign_in(2, USER, PASSWORD);
-        for (index, runs) in runs.into_iter().enumerate() {
-            let value = cutoffs_of_runs(&cluster, index, runs);
-            restart_with_entry(&mut cluster, index, id, &value);
-        }
-        assert_replicates(&mut cluster);
-        assert!((0..3).all(|index| !cluster.is_session_valid(index, &session.cookie)), "{runs:?}");
-        let expected = Vec::from_iter(is_saturated.then(|| OversizedValue::Cutoffs(USER.to_owned())));
-        assert_eq!(oversized(&cluster, 2), expected);
-
-        // A credential that records everything known so far must not survive the next revocation.
-        let subjects = [CutoffSubject::User(USER)];
-        let known = KnownCutoffs::parse(&cluster.view(2).cutoffs(&subjects).to_text()).expect("valid");
-        assert_eq!(cluster.view(2).is_revoked_by_cutoff(&subjects, &known), is_saturated);
-        cluster.expect_ok(0, EndSessions { user: USER.into() });
-        assert_replicates(&mut cluster);
-        assert!(cluster.view(2).is_revoked_by_cutoff(&subjects, &known));
-    }
 }
 
 #[test]

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::config::{CUTOFF_TTL, MAX_APP_PASSWORDS};
+use symbolon_core::config::{MAX_APP_PASSWORDS, MAX_CREDENTIAL_TTL};
 use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::*;
 use symbolon_core::replica::Table;
-use symbolon_core::request::{Change, Refusal};
-use symbolon_core::state::{AppPassword, CutoffSubject, DenialReason, MAX_APP_PASSWORD_NAME_BYTES, View};
+use symbolon_core::request::Refusal;
+use symbolon_core::state::{AppPassword, DenialReason, MAX_APP_PASSWORD_NAME_BYTES, View};
 use symbolon_core::testkit;
 
-use crate::common::cluster::{Cluster, Write};
+use crate::common::cluster::Cluster;
 use crate::common::requests::{login, new_user, plain};
 
 const PASSWORD: &str = "a long enough secret";
@@ -54,9 +54,9 @@ fn check(cluster: &Cluster, index: usize, password: &str) -> Result<Arc<str>, Ap
     cluster.nodes[index].view.check_app_password("mail", "eva", password, cluster.now(index).wall)
 }
 
-/// The result when all cutoffs have expired.
+/// The result when all expiring entries are gone.
 fn check_later(cluster: &Cluster, index: usize, password: &str) -> Result<Arc<str>, AppPasswordDenial> {
-    let later = cluster.now(index).wall.after(2 * CUTOFF_TTL);
+    let later = cluster.now(index).wall.after(2 * MAX_CREDENTIAL_TTL);
     let view = View { entries: ExpiringMap::new(later), ..View::clone(&cluster.nodes[index].view) };
     view.check_app_password("mail", "eva", password, later)
 }
@@ -188,24 +188,6 @@ fn revoking_one_password_or_denying_another_app_leaves_the_rest_valid() {
     cluster.run_ms(2_000);
     assert_eq!(check(&cluster, 0, &lost.password), Err(AppPasswordDenial::Wrong));
     assert!(check(&cluster, 0, &kept.password).is_ok() && check_later(&cluster, 0, &kept.password).is_ok());
-}
-
-#[test]
-fn cutoff_without_a_mark_is_made_permanent() {
-    let mut cluster = cluster(1);
-    let created = create(&mut cluster, 0);
-    cluster.ask(0, Write(vec![Change::cut_off(CutoffSubject::User("eva"))]));
-    assert_eq!(check(&cluster, 0, &created.password), Err(AppPasswordDenial::Revoked));
-    let session = sign_in(&mut cluster, 0);
-    // Creating a password also removes revoked ones, so the test restores the first record.
-    let id = AppPassword::cell_id("eva", &created.id);
-    let record = cluster.nodes[0].view.get::<AppPassword>(&id).expect("it is stored").clone();
-    let newer = cluster.ask(0, request(&session, "laptop")).expect("a valid request");
-    cluster.ask(0, Write(vec![Change::put(id, &record).expect("a valid record")]));
-    cluster.reboot(0);
-    cluster.run_ms(20_000);
-    assert_eq!(check_later(&cluster, 0, &created.password), Err(AppPasswordDenial::Wrong));
-    assert!(check_later(&cluster, 0, &newer.password).is_ok());
 }
 
 #[test]

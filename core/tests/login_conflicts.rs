@@ -3,13 +3,11 @@
 
 use serde_json::{Value, json};
 use symbolon_core::admin::{AddUser, EditUser, EndSessions, Password, ResetFactors};
-use symbolon_core::config::CUTOFF_TTL;
-use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::*;
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
+use symbolon_core::request::Actor;
 use symbolon_core::request::Change;
-use symbolon_core::request::{Actor, Context, Outcome, Question, WorkResults};
-use symbolon_core::state::{Authenticator, DenialReason, Enrolment, View};
+use symbolon_core::state::{Authenticator, DenialReason, Enrolment};
 
 use crate::common::cluster::{Cluster, Write};
 use crate::common::requests::{login, plain};
@@ -267,7 +265,7 @@ fn stored_factor_without_known_resets_is_required_after_a_reset() {
 }
 
 #[test]
-fn known_browser_cookie_ends_with_a_cutoff_and_stays_invalid_after_a_new_password() {
+fn known_browser_cookie_ends_with_a_revocation_and_with_a_new_password() {
     let mut cluster = cluster();
     let remember = |cluster: &mut Cluster| {
         let cookie = cluster.ask(0, RememberBrowser { user: "eva".into() }).expect("a wrapping key");
@@ -280,8 +278,5 @@ fn known_browser_cookie_ends_with_a_cutoff_and_stays_invalid_after_a_new_passwor
     assert!(!cluster.ask(0, first("eva")) && cluster.ask(0, second("eva")));
 
     edit(&mut cluster, 0, json!({}), plain("a new password"));
-    let (node, now) = (&cluster.nodes[0], cluster.now(0));
-    let without_cutoffs = View { entries: ExpiringMap::new(now.wall.after(CUTOFF_TTL)), ..View::clone(&node.view) };
-    let on = Context::new(&without_cutoffs, WorkResults::none(), now, &node.crypto);
-    assert!(matches!(second("eva").decide(&on), Outcome::Done { answer: false, .. }));
+    assert!(!cluster.ask(0, second("eva")));
 }

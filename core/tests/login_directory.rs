@@ -72,7 +72,7 @@ impl Fixture {
                     self.world.remove::<Membership>(&id);
                 }
                 Change::Remove(CellId { collection: ScimMark::COLLECTION, id }) => self.world.remove::<ScimMark>(&id),
-                Change::Invalidate { .. } | Change::CutOff(..) => {}
+                Change::Invalidate { .. } => {}
                 other => panic!("{other:?}"),
             }
         }

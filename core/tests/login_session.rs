@@ -11,8 +11,7 @@ use symbolon_core::login::session::{self, MAX_COOKIE_CHARS};
 use symbolon_core::login::{OpenSession, Session, SessionFault};
 use symbolon_core::request::{Outcome, WorkResults};
 use symbolon_core::state::{
-    CutoffSubject, CutoffVector, DataKey, EntryId, EntryValue, Profile, Sub, WrappingKeyId, WrappingKeyMeta,
-    WrappingKeys, status,
+    DataKey, EntryId, EntryValue, Profile, RevocationMark, Sub, WrappingKeyId, WrappingKeyMeta, WrappingKeys, status,
 };
 use symbolon_core::time::Wall;
 
@@ -127,18 +126,17 @@ fn a_session_ends_alone_or_with_all_of_its_user() {
     assert_refused(open_session(&world, &one), "signed out or revoked");
     assert!(open_session(&world, &other).is_ok());
 
-    let cut = |world: &mut World, subject: CutoffSubject<'_>, node, number| {
-        let names =
-            CutoffVector::singleton(ReplicaId { node: NodeId([node; 16]), incarnation: Incarnation(1) }, number);
-        world.view.entries.insert(session.expires, subject.entry(), names.write());
+    let cut = |world: &mut World, mark: RevocationMark<'_>, node, timestamp| {
+        let replica = ReplicaId { node: NodeId([node; 16]), incarnation: Incarnation(1) };
+        world.view.cells.write(replica, mark.cell(), RevocationMark::value(), symbolon_core::crdt::Hlc(timestamp));
     };
-    cut(&mut world, CutoffSubject::User("adam"), 1, 1);
+    cut(&mut world, RevocationMark::User("adam"), 1, 1);
     assert!(open_session(&world, &other).is_ok());
-    cut(&mut world, CutoffSubject::User("eva"), 1, 1);
+    cut(&mut world, RevocationMark::User("eva"), 1, 1);
     assert_refused(open_session(&world, &other), "signed out or revoked");
     let (later, _) = log_in(&world);
     assert!(open_session(&world, &later).is_ok(), "a later log-in is none of it, whatever the clocks say");
-    cut(&mut world, CutoffSubject::User("eva"), 2, 1);
+    cut(&mut world, RevocationMark::User("eva"), 2, 1);
     assert_refused(open_session(&world, &later), "signed out or revoked");
 }
 

@@ -10,7 +10,7 @@ use symbolon_core::crdt::Entry;
 use symbolon_core::login::{AddToSessionList, IssuedSession};
 use symbolon_core::request::Refusal;
 use symbolon_core::state::{
-    AppListing, EntryValue, KnownCutoffs, ListedSession, MAX_LISTED_PER_USER, Sub, list_entry_id,
+    AppListing, EntryValue, ListedSession, MAX_LISTED_PER_USER, RevocationStamp, Sub, list_entry_id,
 };
 use symbolon_core::time::Wall;
 
@@ -174,7 +174,7 @@ fn unlisted_session_is_valid() {
 /// A session list with one entry: a browser or an app, with its start and its duration.
 fn single_entry_list((name, since, lasts, is_app): (u8, u64, u64, bool)) -> EntryValue {
     let (since, expires) = (Wall(since * 1000), Wall((since + lasts) * 1000));
-    let (sid, known) = ([name; 16], KnownCutoffs::default());
+    let (sid, known) = ([name; 16], RevocationStamp::default());
     match is_app {
         true => {
             let app = AppListing {

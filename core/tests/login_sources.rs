@@ -7,7 +7,7 @@ use symbolon_core::admin::{DeleteUser, EditUser};
 use symbolon_core::config::{Upstream, UpstreamProtocol};
 use symbolon_core::login::{ExternalIdentity, LinkUpstream, LogInFromUpstream, Session, UpstreamFault};
 use symbolon_core::request::{Change, DirectoryResponse, Question, Work, WorkResult};
-use symbolon_core::state::{CutoffSubject, Profile, Sub, UpstreamIdentity};
+use symbolon_core::state::{Profile, RevocationMark, Sub, UpstreamIdentity};
 
 use crate::common::requests::{login, work_identity};
 use crate::oauth_fixture::World;
@@ -90,9 +90,7 @@ impl Server {
 
     /// Whether the last request invalidated the links that were mailed to ada.
     fn revoked_mailed_links(&self) -> bool {
-        self.changes
-            .iter()
-            .any(|change| matches!(change, Change::CutOff(of) if *of == CutoffSubject::Mailbox("ada").entry()))
+        self.changes.iter().any(|change| change.cell() == Some(&RevocationMark::Mailbox("ada").cell()))
     }
 }
 

@@ -163,7 +163,7 @@ fn unrelated_changes_send_nothing_and_an_idle_node_reads_no_records() {
     node.new_session();
     node.set_denial("phone", true);
     node.restrict(&["staff", "guests"]);
-    let app_passwords = Change::end_app_passwords("eva", None, &node.flow.world.view);
+    let app_passwords = Change::mark(symbolon_core::state::RevocationMark::AppPasswords("eva"));
     node.flow.world.apply_puts(vec![app_passwords]);
     assert!(node.scan(CONFIRMS).is_empty());
 

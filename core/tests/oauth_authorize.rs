@@ -2,12 +2,11 @@
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::EndSessions;
-use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::oauth::{
     Authorization, Authorize, ConsentPrompt, GrantConsent, PushRequest, RevokeConsent, pkce_challenge,
 };
 use symbolon_core::request::{Change, Outcome, Question, WorkResults};
-use symbolon_core::state::{Client, Consent, CutoffSubject, CutoffVector, DataKey, Profile, Sub};
+use symbolon_core::state::{Client, Consent, DataKey, Profile, RevocationMark, Sub};
 
 use crate::oauth_fixture::flow::{APP_REDIRECT_URI, EVA, Flow, VERIFIER, client_request, now_plus_s};
 use crate::oauth_fixture::*;
@@ -60,7 +59,7 @@ fn consent_is_requested_once_for_the_same_access() {
 }
 
 #[test]
-fn consent_is_revoked_by_cutoff_and_bound_to_its_session() {
+fn consent_is_revoked_by_a_mark_and_bound_to_its_session() {
     let mut flow = Flow::new();
     flow.world.edit_client("web", |web| web.consent_required = Some(true));
     let query = flow.query("");
@@ -76,12 +75,11 @@ fn consent_is_revoked_by_cutoff_and_bound_to_its_session() {
     give_consent(&mut flow, &prompt).expect("she saw the page");
     assert!(flow.world.view.get::<Consent>(&Consent::id("eva", "web")).is_some());
 
-    let replica = ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) };
-    let access = CutoffSubject::Access { user: "eva", client: "web" };
+    let access = RevocationMark::Access { user: "eva", client: "web" };
     let code = flow.code();
     let tokens = flow.redeem(&code, "").expect("the code is good");
     assert!(flow.userinfo(&tokens).is_ok());
-    flow.world.view.entries.insert(now_plus_s(86_400), access.entry(), CutoffVector::singleton(replica, 1).write());
+    flow.world.write_mark(access);
     assert!(matches!(flow.authorize(&query, true), Authorization::Consent(_)), "she took it back");
     assert!(flow.userinfo(&tokens).is_err(), "and what the app had is void");
 }
@@ -104,17 +102,17 @@ fn user_can_revoke_an_apps_access() {
     known.record_not_found(flow.world.view.newer_lookup(DataKey::Consent(Consent::id("eva", "phone"))));
     let on = flow.world.context(&known);
     let Outcome::Done { changes, .. } = take_back("eva", "phone").decide(&on) else { panic!("it is an app") };
-    assert!(matches!(changes[..], [Change::Remove(_), Change::CutOff(_), Change::Put(..)]), "{changes:?}");
+    assert!(matches!(changes[..], [Change::Remove(_), Change::Put(..)]), "{changes:?}");
 
     let Outcome::Done { changes, .. } = flow.world.decide(&take_back("eva", "web")) else { panic!("she allowed it") };
-    let access = CutoffSubject::Access { user: "eva", client: "web" }.entry();
-    let [Change::Remove(cell), Change::CutOff(entry), Change::Put(..)] = &changes[..] else { panic!("{changes:?}") };
-    assert_eq!((&*cell.id, *entry), (Consent::id("eva", "web").as_str(), access));
-    // Ending all sessions also removes the consent, since a cutoff is forgotten after 30 days.
+    let access = RevocationMark::Access { user: "eva", client: "web" }.cell();
+    let [Change::Remove(cell), Change::Put(mark, _)] = &changes[..] else { panic!("{changes:?}") };
+    assert_eq!((&*cell.id, mark), (Consent::id("eva", "web").as_str(), &access));
+    // Ending all sessions also removes the consent.
     let Outcome::Done { changes, .. } = flow.world.decide(&EndSessions { user: "eva".into() }) else {
         panic!("done")
     };
-    let [Change::CutOff(_), Change::Remove(gone), ..] = &changes[..] else { panic!("{changes:?}") };
+    let [Change::Put(..), Change::Remove(gone), ..] = &changes[..] else { panic!("{changes:?}") };
     assert_eq!(gone, cell);
 }
 

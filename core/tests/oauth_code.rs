@@ -1,13 +1,12 @@
 //! Authorization codes: who gets one, who may redeem it, and what happens when one is used twice.
 
 use serde_json::Value as Json;
-use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::login::OpenSession;
 use symbolon_core::oauth::{
     Authorization, BearerError, ClientRequest, ConfirmSignIn, Form, Revoke, discovery, pkce_challenge,
 };
 use symbolon_core::request::{Change, Outcome};
-use symbolon_core::state::{Client, CutoffSubject, CutoffVector, EntryId, EntryValue, Profile, Sub, status};
+use symbolon_core::state::{Client, EntryId, EntryValue, Profile, RevocationMark, Sub, status};
 use symbolon_core::time::Wall;
 
 use crate::oauth_fixture::flow::{APP_REDIRECT_URI, EVA, Flow, VERIFIER, now_plus_s};
@@ -79,7 +78,7 @@ fn exceeding_revocation_quota_affects_only_that_user() {
     let question = Revoke::new(ClientRequest::new(Some(&basic("web", SECRET)), form));
     let Outcome::Done { answer: Ok(()), changes } = flow.world.decide(&question) else { panic!("it is its own") };
     // The replica counts revocations by owner, and beyond the quota it revokes all of the owner's tokens.
-    let eva = CutoffSubject::Access { user: "eva", client: "web" }.entry();
+    let eva = RevocationMark::Access { user: "eva", client: "web" }.cell();
     assert!(matches!(&changes[..], [Change::Invalidate { owner: Some(owner), .. }] if *owner == eva), "{changes:?}");
 }
 
@@ -238,19 +237,14 @@ fn only_registered_redirect_uris_are_accepted() {
 }
 
 #[test]
-fn sign_in_after_cutoff_is_valid_on_node_without_the_cutoff() {
+fn sign_in_after_a_revocation_is_valid_on_a_node_that_lacks_it() {
     let (mut behind, mut ahead) = (Flow::new(), Flow::new());
-    let replica = ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) };
-    ahead.world.view.entries.insert(
-        now_plus_s(86_400),
-        CutoffSubject::User("eva").entry(),
-        CutoffVector::singleton(replica, 1).write(),
-    );
+    ahead.world.write_mark(RevocationMark::User("eva"));
     let former = behind.code();
     behind.cookie = Flow::sign_in(&ahead.world);
     let code = behind.code();
     let tokens = behind.redeem(&code, "").expect("she is signed in");
-    assert!(ahead.userinfo(&tokens).is_ok(), "she signed in after the cutoff");
+    assert!(ahead.userinfo(&tokens).is_ok(), "she signed in after the revocation");
     let tokens = behind.redeem(&former, "").expect("the node has not heard of it");
     assert_eq!(ahead.userinfo(&tokens), Err(BearerError::InvalidToken), "she signed in before it");
 }

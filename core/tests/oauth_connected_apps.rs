@@ -1,9 +1,8 @@
 //! Tests that a user's connected apps include every app with a token, with or without consent.
 
-use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::oauth::RevokeConsent;
-use symbolon_core::request::{Change, Outcome, Question, WorkResults};
-use symbolon_core::state::{Client, ClientAuthMethod, CutoffSubject, CutoffVector, EntryId, ListedApp};
+use symbolon_core::request::{Outcome, Question, WorkResults};
+use symbolon_core::state::{Client, ClientAuthMethod, EntryId, ListedApp, RevocationMark};
 
 use crate::oauth_fixture::flow::{Flow, now_plus_s};
 use crate::oauth_fixture::*;
@@ -59,10 +58,9 @@ fn app_with_offline_access_stays_listed_after_sign_out() {
     known.record_not_found(wanted);
     let on = flow.world.context(&known);
     let Outcome::Done { changes, .. } = question.decide(&on) else { panic!("it ends") };
-    let cutoff = CutoffSubject::Access { user: "eva", client: "web" }.entry();
-    assert!(changes.iter().any(|change| matches!(change, Change::CutOff(entry) if *entry == cutoff)));
-    let writer = ReplicaId { node: NodeId([1; 16]), incarnation: Incarnation(1) };
-    flow.world.view.entries.insert(now_plus_s(99_999), cutoff, CutoffVector::singleton(writer, 1).write());
+    let mark = RevocationMark::Access { user: "eva", client: "web" };
+    assert!(changes.iter().any(|change| change.cell() == Some(&mark.cell())));
+    flow.world.write_mark(mark);
     assert!(connected_apps(&flow).is_empty());
     assert_eq!(flow.refresh(&basic("web", SECRET), &token, "").map(drop), Err("invalid_grant"));
 }

@@ -1,12 +1,11 @@
 //! Tests token exchange (RFC 8693): the claims of the new token, rejected requests, and revocation.
 
 use serde_json::{Value as Json, json};
-use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::oauth::{GrantedTokens, IssueToken, MAX_TOKEN_BYTES, TokenReply};
 use symbolon_core::request::Outcome;
 use symbolon_core::state::{
-    Client, ClientAuthMethod, CutoffSubject, CutoffVector, DataKey, EntryId, EntryValue, ExchangeRule, KnownCutoffs,
-    Scope, status,
+    Client, ClientAuthMethod, DataKey, EntryId, EntryValue, ExchangeRule, RevocationMark, RevocationStamp, Scope,
+    status,
 };
 
 use crate::oauth_fixture::flow::{Flow, client_request, now_plus_s};
@@ -65,12 +64,6 @@ type RevokeAction = &'static dyn Fn(&mut Flow, &TokenReply);
 fn rule(audience: &[&str], scopes: &[&str]) -> ExchangeRule {
     let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
     ExchangeRule { audience: texts(audience), scopes: texts(scopes) }
-}
-
-/// Ends whatever this subject has.
-fn revoke_subject(flow: &mut Flow, subject: CutoffSubject<'_>) {
-    let replica = ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) };
-    flow.world.view.entries.insert(now_plus_s(86_400), subject.entry(), CutoffVector::singleton(replica, 1).write());
 }
 
 fn actor_params(token: &str) -> String {
@@ -163,14 +156,14 @@ fn revoking_original_grant_revokes_exchanged_tokens() {
             assert_eq!(flow.revoke(&basic("web", SECRET), refresh), Ok(()));
         }),
         ("user disabled", &|flow, _| flow.world.put_value(status::USERS, "eva", status::denied_value())),
-        ("signed out everywhere", &|flow, _| revoke_subject(flow, CutoffSubject::User("eva"))),
-        ("everybody", &|flow, _| revoke_subject(flow, CutoffSubject::Everybody)),
+        ("signed out everywhere", &|flow, _| flow.world.write_mark(RevocationMark::User("eva"))),
+        ("everybody", &|flow, _| flow.world.write_mark(RevocationMark::Cluster)),
         ("app removed by its user", &|flow, _| {
-            revoke_subject(flow, CutoffSubject::Access { user: "eva", client: "web" })
+            flow.world.write_mark(RevocationMark::Access { user: "eva", client: "web" })
         }),
-        ("first client cut off", &|flow, _| revoke_subject(flow, CutoffSubject::Client("web"))),
+        ("first client revoked", &|flow, _| flow.world.write_mark(RevocationMark::App("web"))),
         ("first client deleted", &|flow, _| flow.world.delete_client("web")),
-        ("own client cut off", &|flow, _| revoke_subject(flow, CutoffSubject::Client("stock"))),
+        ("own client revoked", &|flow, _| flow.world.write_mark(RevocationMark::App("stock"))),
         ("own client deleted", &|flow, _| flow.world.delete_client("stock")),
     ];
     for (what, end) in ends {
@@ -186,18 +179,18 @@ fn revoking_original_grant_revokes_exchanged_tokens() {
 }
 
 #[test]
-fn cutoff_known_at_issuance_revokes_nothing() {
+fn revocation_known_at_issuance_revokes_nothing() {
     let mut flow = service_chain();
     let subjects = [
-        CutoffSubject::Everybody,
-        CutoffSubject::User("eva"),
-        CutoffSubject::Client("web"),
-        CutoffSubject::Client("shop"),
+        RevocationMark::Cluster,
+        RevocationMark::User("eva"),
+        RevocationMark::App("web"),
+        RevocationMark::App("shop"),
     ];
-    let accesses = ["web", "shop"].map(|client| CutoffSubject::Access { user: "eva", client });
-    subjects.into_iter().chain(accesses).for_each(|subject| revoke_subject(&mut flow, subject));
+    let accesses = ["web", "shop"].map(|client| RevocationMark::Access { user: "eva", client });
+    subjects.into_iter().chain(accesses).for_each(|subject| flow.world.write_mark(subject));
     let view = &flow.world.view;
-    assert!(view.is_revoked_by_cutoff(&subjects, &KnownCutoffs::default()));
+    assert!(view.has_revocation_since(&subjects, &RevocationStamp::default()));
     flow.cookie = Flow::sign_in(&flow.world);
     let first = flow.tokens().access_token;
     let second = exchange(&flow, "shop", &first, "").expect("she signed in after all that").access_token;

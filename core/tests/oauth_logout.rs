@@ -2,7 +2,7 @@
 
 use symbolon_core::oauth::{Authorize, FindLogoutRedirect, LogoutOutcome, SendLogoutTokens, SignOut, TokenReply};
 use symbolon_core::request::{Change, Outcome, Work};
-use symbolon_core::state::{AppRule, Client, CutoffSubject, CutoffVector, EntryId, EntryKind, status};
+use symbolon_core::state::{AppRule, Client, EntryId, EntryKind, RevocationMark, status};
 
 use crate::oauth_fixture::flow::{APP_REDIRECT_URI, Flow, VERIFIER, now_plus_s};
 use crate::oauth_fixture::*;
@@ -120,15 +120,7 @@ fn every_app_of_a_session_is_notified_of_logout() {
 
     // Signing out everywhere also signs the person out of all apps.
     flow.world.view = before;
-    let replica = symbolon_core::crdt::ReplicaId {
-        node: symbolon_core::crdt::NodeId([9; 16]),
-        incarnation: symbolon_core::crdt::Incarnation(1),
-    };
-    flow.world.view.entries.insert(
-        now_plus_s(99_999),
-        CutoffSubject::User("eva").entry(),
-        CutoffVector::singleton(replica, 1).write(),
-    );
+    flow.world.write_mark(RevocationMark::User("eva"));
     assert_eq!(flow.world.view.pending_logouts(), [sid]);
 }
 

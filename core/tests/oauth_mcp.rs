@@ -38,7 +38,7 @@ impl McpFixture {
         mcp
     }
 
-    /// Decides a question and applies its changes, except cutoffs, which the simulator covers.
+    /// Decides a question and applies its changes.
     fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
         let (world, mut known) = (&mut self.flow.world, WorkResults::default());
         let (answer, changes) = loop {
@@ -535,7 +535,6 @@ fn deleting_an_app_whose_id_is_a_url_revokes_only_earlier_grants_for_that_audien
     let resource = format!("&resource={SERVER_URL}");
     let earlier = mcp.code(&query("shop", REDIRECT_URI, &resource)).expect("a code");
 
-    // The fixture drops the cutoff, which earlier releases did not write either.
     mcp.ask(DeleteClient { id: SERVER_URL.into() }).expect("the app exists");
     assert_eq!(mcp.redeem("shop", REDIRECT_URI, &earlier).err(), Some("invalid_grant"));
     let tokens = mcp.connect("shop", REDIRECT_URI, &resource);

@@ -7,7 +7,7 @@ use symbolon_core::admin::{EditClient, ManageRegistration, Register, Registratio
 use symbolon_core::config::{Config, Registration};
 use symbolon_core::oauth::Authorization;
 use symbolon_core::request::{Change, Outcome, Work};
-use symbolon_core::state::{Client, CutoffSubject, Scope};
+use symbolon_core::state::{Client, RevocationMark, Scope};
 
 use crate::oauth_fixture::flow::Flow;
 use crate::oauth_fixture::*;
@@ -20,7 +20,7 @@ fn apply(flow: &mut Flow, changes: Vec<Change>) {
     for change in changes {
         match change {
             Change::Put(cell, value) => flow.world.put_value(cell.collection, &cell.id, value),
-            Change::Remove(_) | Change::CutOff(_) => {}
+            Change::Remove(_) => {}
             other => panic!("{other:?}"),
         }
     }
@@ -200,7 +200,7 @@ fn an_app_manages_its_own_registration_and_no_other() {
 }
 
 #[test]
-fn client_that_deletes_itself_writes_a_cutoff() {
+fn client_that_deletes_itself_writes_its_mark() {
     let mut flow = Flow::new();
     set_registration_mode(&mut flow, Registration::Open);
     let record = register(&mut flow, json!({ "redirect_uris": [REDIRECT_URI] }), None).expect("registration is open");
@@ -210,8 +210,7 @@ fn client_that_deletes_itself_writes_a_cutoff() {
         ManageRegistration { id: id.into(), token: token.to_owned().into(), wish: RegistrationAction::Delete };
     let Outcome::Done { changes, .. } = flow.world.decide(&request) else { panic!("the deletion is not decided") };
 
-    let cutoff = CutoffSubject::Client(id).entry();
-    assert!(changes.iter().any(|change| matches!(change, Change::CutOff(entry) if *entry == cutoff)));
+    assert!(changes.iter().any(|change| change.cell() == Some(&RevocationMark::App(id).cell())));
 }
 
 #[test]

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use serde_json::json;
 use symbolon_core::config::Config;
-use symbolon_core::crdt::{ExpiringMap, Incarnation, NodeId, ReplicaId};
+use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::keys::signing::OwnKey;
 use symbolon_core::oauth::{Introspection, SignatureCache, TokenError, discovery, jwks, jwks_max_age, verify};
 use symbolon_core::state::{
-    Client, ClientAuthMethod, CutoffSubject, CutoffVector, DataKey, EntryId, EntryValue, KeyStage, status,
+    Client, ClientAuthMethod, DataKey, EntryId, EntryValue, KeyStage, RevocationMark, status,
 };
 use symbolon_core::time::Wall;
 
@@ -162,20 +162,16 @@ fn stale_node_reports_unavailable_instead_of_inactive() {
 }
 
 #[test]
-fn client_cutoff_revokes_existing_tokens_but_not_later_ones() {
+fn client_mark_revokes_existing_tokens_but_not_later_ones() {
     let mut world = World::new();
     let before = world.issue_token("").access_token;
-    let cut = |world: &mut World, subject: CutoffSubject<'_>, number| {
-        let names = CutoffVector::singleton(ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) }, number);
-        world.view.entries.insert(now_plus_s(86_400), subject.entry(), names.write());
-    };
-    cut(&mut world, CutoffSubject::Client("post"), 1);
+    world.write_mark(RevocationMark::App("post"));
     assert!(verify(&world.view, &before, NOW, &SignatureCache::default()).is_ok(), "another client's");
-    cut(&mut world, CutoffSubject::Client("app"), 1);
+    world.write_mark(RevocationMark::App("app"));
     assert_eq!(verify(&world.view, &before, NOW, &SignatureCache::default()), Err(TokenError::Revoked));
     let after = world.issue_token("").access_token;
     assert!(verify(&world.view, &after, NOW, &SignatureCache::default()).is_ok());
-    cut(&mut world, CutoffSubject::Everybody, 2);
+    world.write_mark(RevocationMark::Cluster);
     assert_eq!(verify(&world.view, &after, NOW, &SignatureCache::default()), Err(TokenError::Revoked));
     assert!(verify(&world.view, &world.issue_token("").access_token, NOW, &SignatureCache::default()).is_ok());
 }

@@ -9,7 +9,7 @@ use symbolon_core::admin::{
 };
 use symbolon_core::fault::Invalid;
 use symbolon_core::request::{Change, Refusal};
-use symbolon_core::state::{Client, CutoffSubject};
+use symbolon_core::state::{Client, RevocationMark};
 
 use crate::common::cluster::{Cluster, Write, shop_client};
 
@@ -316,28 +316,28 @@ fn reused_client_id_inherits_nothing_from_deleted_client() {
     let mut cluster = Cluster::unpinned(1);
     cluster.ask(0, create_with_credentials("wiki", SUPPLIED_SECRET)).expect("it is free");
     cluster.ask(0, DeleteClient { id: "wiki".into() }).expect("it is there");
-    // The creation needs its own cutoff, because earlier releases write none when they delete an app.
-    let subjects = [CutoffSubject::Client("wiki")];
-    let known = cluster.nodes[0].view.cutoffs(&subjects);
+    // The creation needs its own revocation, because earlier releases write none when they delete an app.
+    let subjects = [RevocationMark::App("wiki")];
+    let known = cluster.nodes[0].view.stamp(&subjects);
     assert!(cluster.nodes[0].view.get::<Client>("wiki").is_none());
     cluster.ask(0, create_with_credentials("wiki", "")).expect("it is free again");
     let view = &cluster.nodes[0].view;
-    assert!(view.get::<Client>("wiki").is_some() && view.is_revoked_by_cutoff(&subjects, &known));
+    assert!(view.get::<Client>("wiki").is_some() && view.has_revocation_since(&subjects, &known));
     assert_ne!(view.client_secret("wiki").expect("another one").current, *Sha256::digest(SUPPLIED_SECRET));
 }
 
 #[test]
-fn deletion_revokes_tokens_without_the_cutoff_of_a_reused_id() {
+fn deletion_revokes_tokens_before_the_id_is_reused() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.ask(0, create_with_credentials("wiki", SUPPLIED_SECRET)).expect("the ID is free");
-    let subjects = [CutoffSubject::Client("wiki")];
-    let known = cluster.nodes[0].view.cutoffs(&subjects);
+    let subjects = [RevocationMark::App("wiki")];
+    let known = cluster.nodes[0].view.stamp(&subjects);
 
     cluster.ask(0, DeleteClient { id: "wiki".into() }).expect("the app exists");
     cluster.run_ms(1000);
 
     for node in &cluster.nodes {
-        assert!(node.view.is_revoked_by_cutoff(&subjects, &known));
+        assert!(node.view.has_revocation_since(&subjects, &known));
     }
 }
 

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use symbolon_core::admin::SetDisabled;
-use symbolon_core::config::{CLOCK_SETTLING_TIME, CUTOFF_TTL, MAX_CLOCK_CORRECTION};
+use symbolon_core::config::{CLOCK_SETTLING_TIME, MAX_CLOCK_CORRECTION};
 use symbolon_core::replica::{Event, Table};
-use symbolon_core::state::{Activity, CutoffSubject, EntryId};
+use symbolon_core::state::{Activity, EntryId, RevocationMark};
 use symbolon_core::time::TimeSource;
 
-use crate::common::cluster::{Cluster, EPOCH_MS, RevokeAll, config};
+use crate::common::cluster::{Cluster, EPOCH_MS, RevokeAll};
 
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = MAX_CLOCK_CORRECTION.as_millis() as i64;
@@ -43,7 +42,7 @@ fn assert_healed(cluster: &mut Cluster, case: &str) {
         assert!(view.may(Activity::Issue(now)), "{case}");
         assert!(!view.has_expired(now.wall.after(Duration::from_secs(30)), now.wall), "{case}");
         assert!(
-            view.entries.contains(&REVOKED_SESSION) && !view.entries.contains(&CutoffSubject::Everybody.entry()),
+            view.entries.contains(&REVOKED_SESSION) && view.stamp(&[RevocationMark::Cluster]).is_empty(),
             "{case}"
         );
         cluster.define_scope(index, &format!("healed{index}"));
@@ -242,29 +241,7 @@ fn revocations_that_every_node_deleted_require_the_operator_on_one_node() {
         cluster.run_ms(100_000);
         for index in 0..count {
             assert_eq!(cluster.unready_reasons(index), [""; 0]);
-            assert!(cluster.nodes[index].view.entries.contains(&CutoffSubject::Everybody.entry()));
-        }
-    }
-}
-
-#[test]
-fn cutoff_under_a_slow_clock_lasts_its_full_time_after_the_correction() {
-    for correct in [set_clocks, boot_with_clocks] {
-        let mut cluster = Cluster::with_nodes(2);
-        let mut with_eva = config("");
-        (with_eva.users[0].name, with_eva.users[0].protected) = ("eva".into(), false);
-        cluster.reconfigure(0, with_eva);
-        cluster.run_ms(3_000);
-        (0..2).for_each(|index| cluster.kill(index));
-        cluster.elapsed_ms += 40 * DAY_MS as u64;
-        boot_with_clocks(&mut cluster, 1, -40 * DAY_MS);
-        cluster.ask(0, SetDisabled { name: "eva".into(), disabled: true }).expect("she exists");
-        let needed_until = cluster.now(1).wall.after(CUTOFF_TTL);
-        correct(&mut cluster, 1, 0);
-        cluster.reboot(1);
-        cluster.run_ms(SETTLED_MS);
-        for node in &cluster.nodes {
-            assert!(node.view.entries.expiry(&CutoffSubject::User("eva").entry()) >= Some(needed_until));
+            assert!(!cluster.nodes[index].view.stamp(&[RevocationMark::Cluster]).is_empty());
         }
     }
 }

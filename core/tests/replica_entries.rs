@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use symbolon_core::admin::EndSessions;
-use symbolon_core::config::{CUTOFF_TTL, MAX_ARRIVALS_PER_FRAME, MAX_REDEEMED, MAX_VOIDED};
+use symbolon_core::config::{MAX_ARRIVALS_PER_FRAME, MAX_REDEEMED, MAX_VOIDED};
 use symbolon_core::crdt::{EPOCH_MS, MAX_ARRIVALS_AT_ONCE};
 use symbolon_core::gossip::PeerStats;
 use symbolon_core::request::{Change, RequiredAcks, WriteConcern};
-use symbolon_core::state::{CutoffSubject, EntryId, EntryValue, GrantId, Scope};
+use symbolon_core::state::{EntryId, EntryValue, GrantId, RevocationMark, Scope};
 use symbolon_core::time::Wall;
 
 use crate::common::cluster::{Cluster, RevokeAll, Write};
@@ -194,13 +194,13 @@ fn all_sessions_of_a_user_end_and_the_next_one_begins() {
     }
 }
 
-const SHOP: CutoffSubject<'_> = CutoffSubject::Client("shop");
+const SHOP: RevocationMark<'_> = RevocationMark::App("shop");
 
-const EVA: CutoffSubject<'_> = CutoffSubject::User("eva");
+const EVA: RevocationMark<'_> = RevocationMark::User("eva");
 
 /// Revokes one entry that a client owns.
 fn revoke_one(n: u64, expiry: Wall) -> Write {
-    Write(vec![Change::Invalidate { entry: session_id(n), expiry, owner: Some(SHOP.entry()) }])
+    Write(vec![Change::Invalidate { entry: session_id(n), expiry, owner: Some(SHOP.cell()) }])
 }
 
 /// Redeems codes for one user.
@@ -212,7 +212,7 @@ fn redeem_all(codes: std::ops::Range<u32>, expiry: Wall) -> Write {
             entry: GrantId(id).entry(),
             value: EntryValue::new(&[1; 8]),
             expiry,
-            owner: Some(EVA.entry()),
+            owner: Some(EVA.cell()),
         }
     };
     Write(codes.map(entered).collect())
@@ -223,21 +223,21 @@ fn user_exceeding_the_redemption_quota_is_signed_out() {
     let mut cluster = Cluster::with_nodes(1);
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3_000));
     cluster.ask(0, redeem_all(0..MAX_REDEEMED, expiry));
-    let before = cluster.nodes[0].view.cutoffs(&[EVA]);
+    let before = cluster.nodes[0].view.stamp(&[EVA]);
     assert!(before.is_empty());
     cluster.ask(0, redeem_all(MAX_REDEEMED..MAX_REDEEMED + 1, expiry));
-    assert!(cluster.nodes[0].view.is_revoked_by_cutoff(&[EVA], &before));
+    assert!(cluster.nodes[0].view.has_revocation_since(&[EVA], &before));
 }
 
 #[test]
-fn client_exceeding_the_revocation_quota_is_cut_off() {
+fn client_exceeding_the_revocation_quota_loses_all_its_tokens() {
     let mut cluster = Cluster::with_nodes(2);
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3_000));
     let many = u64::from(MAX_VOIDED);
     for n in 0..many {
         cluster.ask(0, revoke_one(n, expiry));
     }
-    let before = cluster.nodes[1].view.cutoffs(&[SHOP]);
+    let before = cluster.nodes[1].view.stamp(&[SHOP]);
     assert!(before.is_empty(), "its other tokens are good");
     for n in many..2 * many {
         cluster.ask(0, revoke_one(n, expiry));
@@ -246,11 +246,9 @@ fn client_exceeding_the_revocation_quota_is_cut_off() {
     assert_eq!(entry_counts(&cluster), [MAX_VOIDED as usize + 1; 2], "one entry stands for all that follow");
     for node in &cluster.nodes {
         assert!(
-            node.view.is_revoked_by_cutoff(&[SHOP], &before)
-                && !node.view.is_revoked_by_cutoff(&[SHOP], &node.view.cutoffs(&[SHOP]))
+            node.view.has_revocation_since(&[SHOP], &before)
+                && !node.view.has_revocation_since(&[SHOP], &node.view.stamp(&[SHOP]))
         );
-        let forgotten = node.view.entries.expiry(&SHOP.entry()).expect("it is held");
-        assert!(forgotten >= cluster.now(0).wall.after(CUTOFF_TTL - Duration::from_secs(60)), "{forgotten:?}");
     }
 }
 

@@ -1,12 +1,12 @@
 //! Tests of disks: acknowledged writes survive, lost data is recovered, and failed writes are not acknowledged.
 
 use symbolon_core::admin::DeleteClient;
-use symbolon_core::config::{CUTOFF_TTL, MAX_INCARNATIONS, MAX_WAITING, OPEN_INCARNATIONS};
+use symbolon_core::config::{MAX_INCARNATIONS, MAX_WAITING, OPEN_INCARNATIONS};
 use symbolon_core::crdt::Incarnation;
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::{BootError, Event, Fact, Row, Table};
 use symbolon_core::request::Unavailable;
-use symbolon_core::state::{Client, CutoffSubject, EntryId, Scope};
+use symbolon_core::state::{Client, EntryId, RevocationMark, Scope};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
 
@@ -37,7 +37,7 @@ fn every_acknowledged_change_survives_a_restart() {
     let view = &cluster.nodes[0].view;
     assert_eq!(view.cells.root(), root);
     assert!(view.get::<Client>(&ids[0]).is_none() && ids[1..].iter().all(|id| view.get::<Client>(id).is_some()));
-    assert_eq!(view.entries.len(), 2, "the revoked session, and the cutoff of the deleted client");
+    assert_eq!(view.entries.len(), 2, "the revoked session, and the notice of the deleted client");
     assert_eq!(view.signer.as_ref().expect("ready").kid, kid, "a restart keeps the active key");
     assert!(incarnation(&cluster, 0) > before, "every boot takes a fresh incarnation");
     assert!(view.readiness.is_ready());
@@ -92,23 +92,21 @@ fn restoring_a_lone_node_revokes_all_sessions() {
     let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(100);
     let (backup, backup_time) = (cluster.nodes[0].disk.clone(), cluster.now(0).wall);
-    let known = cluster.nodes[0].view.cutoffs(&[CutoffSubject::Everybody]);
+    let known = cluster.nodes[0].view.stamp(&[RevocationMark::Cluster]);
     // The new machine's clock is not set correctly yet.
     cluster.nodes[0].skew_ms = -8_000;
     restore(&mut cluster, 0, backup, backup_time);
     assert_eq!(restore_events(&cluster, 0), [(backup_time, true)]);
     let view = &cluster.nodes[0].view;
-    assert!(view.is_revoked_by_cutoff(&[CutoffSubject::Everybody], &known), "what was given out before is void");
-    let expiry = view.entries.expiry(&CutoffSubject::Everybody.entry()).expect("the cutoff is there");
-    assert!(expiry >= backup_time.after(CUTOFF_TTL));
+    assert!(view.has_revocation_since(&[RevocationMark::Cluster], &known), "what was given out before is void");
 
     // Sessions are ended once after the restore, not at each start.
-    let known = view.cutoffs(&[CutoffSubject::Everybody]);
+    let known = view.stamp(&[RevocationMark::Cluster]);
     cluster.nodes[0].facts.clear();
     restart(&mut cluster, 0).expect("its disk is sound");
     cluster.run_ms(100);
     assert_eq!(restore_events(&cluster, 0), []);
-    assert!(!cluster.nodes[0].view.is_revoked_by_cutoff(&[CutoffSubject::Everybody], &known));
+    assert!(!cluster.nodes[0].view.has_revocation_since(&[RevocationMark::Cluster], &known));
 }
 
 #[test]
@@ -116,11 +114,11 @@ fn restoring_a_member_revokes_no_sessions() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(100);
     let (backup, backup_time) = (cluster.nodes[0].disk.clone(), cluster.now(0).wall);
-    let known = cluster.nodes[0].view.cutoffs(&[CutoffSubject::Everybody]);
+    let known = cluster.nodes[0].view.stamp(&[RevocationMark::Cluster]);
     restore(&mut cluster, 0, backup, backup_time);
     assert_eq!(restore_events(&cluster, 0), [(backup_time, false)]);
     cluster.run_ms(5_000);
-    assert!(cluster.nodes.iter().all(|node| !node.view.is_revoked_by_cutoff(&[CutoffSubject::Everybody], &known)));
+    assert!(cluster.nodes.iter().all(|node| !node.view.has_revocation_since(&[RevocationMark::Cluster], &known)));
     cluster.assert_converged();
 }
 

@@ -11,9 +11,9 @@ use symbolon_core::crypto::soft::{self, SeededRandom};
 use symbolon_core::crypto::{JwsPublicKey, Secret32, node_id};
 use symbolon_core::fault::Reject;
 use symbolon_core::state::{
-    CellId, Client, ClientAuthMethod, ClientSecret, Collection, CollectionValue, Credential, CutoffVector, EntryId,
-    EntryKind, EntryValue, Group, KeyStage, KeyWait, Membership, NodeRecord, PreviousSecret, Profile, PublishedKey,
-    Scope, Sub, UsersFileMarker, Value, WrappingKeyId, WrappingKeyMeta, status,
+    CellId, Client, ClientAuthMethod, ClientSecret, Collection, CollectionValue, Credential, EntryId, EntryKind,
+    EntryValue, Group, KeyStage, KeyWait, Membership, NodeRecord, PreviousSecret, Profile, PublishedKey, Scope, Sub,
+    UsersFileMarker, Value, WrappingKeyId, WrappingKeyMeta, WriteVector, status,
 };
 use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
@@ -116,7 +116,7 @@ fn cutoff() -> WireEntry {
         kind: EntryKind::CUTOFF,
         id: [2; 16],
         expiry: Wall(10),
-        value: CutoffVector::singleton(replica(1), 3).write(),
+        value: EntryValue::new(&WriteVector::singleton(replica(1), 3).to_bytes()),
     }
 }
 
@@ -277,7 +277,6 @@ fn rows_match_golden_files() {
         put_back: Some(Wall(6)),
         active_at: Some(Wall(7)),
         deleted_until: Some(Wall(8)),
-        is_clock_unverified: true,
         has_restored_members: true,
         write_sequence: 9,
         is_cloned: true,
@@ -366,7 +365,7 @@ fn decode_all(bytes: &[u8]) {
     let _ = row::row_version(bytes);
     let _ = row::read_cell_row(bytes);
     let _ = (Value::from_bytes(bytes).read::<Client>(), Value::from_bytes(bytes).read::<Profile>());
-    let _ = CutoffVector::from_bytes(bytes);
+    let _ = WriteVector::from_bytes(bytes);
 }
 
 proptest! {

@@ -308,7 +308,7 @@ fn failure_report(plan: &str) -> String {
 }
 
 #[test]
-fn a_superseded_cutoff_counts_as_received() {
+fn a_superseded_revocation_counts_as_received() {
     let report = failure_report(
         r#"step = [
             { at = "3s", on = "n1", do = { login = "alice", password = "alice123", as = "of user alice" } },

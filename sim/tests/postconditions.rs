@@ -4,11 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use symbolon_core::crdt::{ArrivalCursor, Entry, NodeId, ReplicaId};
+use symbolon_core::crdt::{ArrivalCursor, Entry, NodeId};
 use symbolon_core::request::{Change, Receipt, RequiredAcks, WriteConcern};
 use symbolon_core::state::{
-    CutoffSubject, CutoffVector, DeviceRequest, EntryId, EntryKind, EntryValue, GrantId, KnownCutoffs, ListedSession,
-    RefreshRotation, SessionClients, View,
+    DeviceRequest, EntryId, EntryKind, EntryValue, GrantId, ListedSession, RefreshRotation, RevocationMark,
+    RevocationStamp, SessionClients, View,
 };
 use symbolon_core::testkit::Disk;
 use symbolon_core::time::Wall;
@@ -38,24 +38,19 @@ fn passing_report(verdict: &Verdict) -> CoverageReport {
     report
 }
 
-fn cutoff(node: u8, number: u64) -> EntryValue {
-    CutoffVector::singleton(ReplicaId { node: NodeId([node; 16]), ..ReplicaId::default() }, number).write()
-}
-
 /// For each kind with a merge rule, two values of which neither includes the other.
-fn concurrent_values() -> [(EntryKind, [EntryValue; 2]); 6] {
+fn concurrent_values() -> [(EntryKind, [EntryValue; 2]); 5] {
     let approval = |user| DeviceRequest::Allowed(b"request", &[user]).write().expect("a short value");
     let rotation = |tag| RefreshRotation { index: 1, tag: [tag; 8], when: Wall(5) }.write();
     let clients = |app: &str| SessionClients { apps: [(app.to_owned(), false)].into(), ..Default::default() }.write();
     let session =
         |id| ListedSession { sid: [id; 16], since: Wall(0), expires: Wall(9000), browser: 0, address: None };
     [
-        (EntryKind::CUTOFF, [cutoff(1, 5), cutoff(2, 5)]),
         (EntryKind::REDEMPTION, [1, 2].map(|id| EntryValue::new(&[id; 8]))),
         (EntryKind::USER_CODE, [1, 2].map(approval)),
         (EntryKind::ROTATION, [1, 2].map(rotation)),
         (EntryKind::SESSION_CLIENTS, ["shop", "wiki"].map(clients)),
-        (EntryKind::LISTED, [1, 2].map(|id| session(id).write(&KnownCutoffs::default()))),
+        (EntryKind::LISTED, [1, 2].map(|id| session(id).write(&RevocationStamp::default()))),
     ]
 }
 
@@ -71,13 +66,12 @@ fn order_of_entries_accepts_the_merge_and_rejects_keeping_one_side() {
 
 #[test]
 fn concurrent_change_of_an_entry_is_not_mistaken_for_its_delivery() {
-    for (kind, [one, other]) in &concurrent_values()[..2] {
+    for (kind, [one, other]) in &concurrent_values()[..1] {
         assert!(!may_include_change(*kind, other, None, one));
         assert!(may_include_change(*kind, &EntryId::new(*kind, [0; 16]).join(one, other), None, one));
     }
 
     // A node with an intermediate value has a part of the change.
-    assert!(may_include_change(EntryKind::CUTOFF, &cutoff(1, 6), Some(&cutoff(1, 5)), &cutoff(1, 7)));
     assert!(may_include_change(EntryKind::REDEMPTION, &EntryValue::new(&[1; 8]), None, &GrantId::revoked_value()));
 }
 
@@ -122,7 +116,8 @@ fn postcondition_of_an_unchanged_state_fails_on_a_disk_without_the_earlier_chang
 #[test]
 fn postcondition_of_a_change_requires_its_entry_until_it_expires() {
     let ([stored, stale], [state, _]) = unreplicated("end-sessions = 'alice'");
-    let (expiry, entry, value) = state.entries.iter().find(|(_, id, _)| id.kind == EntryKind::CUTOFF).unwrap();
+    let (expiry, entry, value) =
+        state.entries.iter().find(|(_, id, _)| id.kind == EntryKind::REVOCATION_NOTICE).unwrap();
     let now = Some(state.read.wall);
 
     let redundant = Change::InsertEntry { entry: *entry, value: value.clone(), expiry, owner: None };
@@ -131,20 +126,25 @@ fn postcondition_of_a_change_requires_its_entry_until_it_expires() {
     required.check(&stale, Some(expiry)).unwrap();
     assert!(required.check(&stale, now).is_err());
 
-    // An earlier cutoff does not revoke what was issued since.
-    assert!(Postcondition::of_changes(&state, &[Change::CutOff(*entry)]).check(&stored, now).is_err());
+    // An earlier write of the mark does not revoke what was issued since.
+    assert!(
+        Postcondition::of_changes(&state, &[Change::mark(RevocationMark::User("alice"))])
+            .check(&stored, now)
+            .is_err()
+    );
 }
 
 #[test]
 fn acknowledged_entry_counts_as_received_although_the_node_dropped_it() {
     let (_, [view, _]) = unreplicated("define-scope = 'read'");
-    let id = CutoffSubject::Everybody.entry();
+    let id = EntryId::new(EntryKind::REVOCATION_NOTICE, [1; 16]);
+    let notice = |write| EntryValue::new(&[write; 40]);
     let mut acknowledged = AcknowledgedEntries::default();
-    assert!(!acknowledged.has_received(&view, &id, &cutoff(1, 5)));
+    assert!(!acknowledged.has_received(&view, &id, &notice(5)));
 
-    acknowledged.record(id, cutoff(1, 5));
-    assert!(acknowledged.has_received(&view, &id, &cutoff(1, 5)));
-    assert!(!acknowledged.has_received(&view, &id, &cutoff(1, 6)));
+    acknowledged.record(id, notice(5));
+    assert!(acknowledged.has_received(&view, &id, &notice(5)));
+    assert!(!acknowledged.has_received(&view, &id, &notice(6)));
 }
 
 #[test]

@@ -16,8 +16,8 @@ use crate::request::{
     Actor, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation,
 };
 use crate::state::{
-    Activity, ApiToken, CellId, CredentialRejection, CutoffSubject, DataKey, MAX_TOKEN_OWNERS, StoredToken,
-    TokenAccess, TokenDenial, TokenGrant, TokenOwner, TokenRole, TokenStatus, View, WriteKind, status,
+    Activity, ApiToken, CellId, CredentialRejection, DataKey, MAX_TOKEN_OWNERS, RevocationMark, StatusMark,
+    StoredToken, TokenAccess, TokenDenial, TokenGrant, TokenOwner, TokenRole, TokenStatus, View, WriteKind, status,
 };
 use crate::time::Wall;
 
@@ -305,12 +305,12 @@ impl CreateApiToken {
             expires: now.after(self.lifetime),
             owner,
             former_owners,
-            recoveries: creator.as_ref().and_then(|creator| state.known_recoveries(&creator.user)),
+            recovery_stamp: creator.as_ref().map(|it| state.stamp(&[RevocationMark::Recovery(&it.user)]).to_text()),
             creator,
             outlives_owner: source.as_ref().map(|_| true),
             source,
-            resets: state.token_resets(),
-            cutoffs: state.cutoffs(&[CutoffSubject::Everybody]).to_text(),
+            resets: state.status_writes(StatusMark::Cluster),
+            stamp: state.stamp(&[RevocationMark::Cluster]).to_text(),
         };
         let mut changes = vec![Change::put(id.as_str(), &record)?];
         changes.extend(prune_inactive_tokens(state, now));

@@ -221,8 +221,6 @@ pub(super) fn permissions_for(state: &View, changes: &[Change]) -> Vec<Permissio
         Change::Audit => &[],
         Change::Invalidate { .. }
         | Change::InsertEntry { .. }
-        | Change::CutOff(_)
-        | Change::CutOffForFirstFactor(_)
         | Change::ReplaceWrappingKeys
         | Change::RotateSigningKey => &[Permission::Change],
     };

@@ -14,7 +14,7 @@ use crate::request::{
     AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation, SideEffect, SubjectParts,
 };
 use crate::state::{
-    CollectionValue, CutoffSubject, Group, Membership, NameClaimant, Namespace, ScimMark, View, WriteKind,
+    CollectionValue, Group, Membership, NameClaimant, Namespace, RevocationMark, ScimMark, View, WriteKind,
 };
 
 /// The most memberships that one step of a group's deletion removes. All other writes wait for the step.
@@ -49,8 +49,8 @@ pub struct DeleteGroup {
 #[derive(Clone, Debug)]
 pub struct PrepareGroupDeletion {
     name: String,
-    /// The name's cutoffs when the deletion began. Each deletion writes one, so they identify the group.
-    cutoffs: Vec<u8>,
+    /// The stamp for the name's mark when the deletion began. Each deletion writes the mark, so this identifies the group.
+    stamp: Vec<u8>,
 }
 
 /// Like [`DeleteGroup`], but only for the group whose deletion was prepared, not for a later one with its name.
@@ -154,15 +154,12 @@ fn check_deletable(state: &View, name: &str) -> Result<(), Refusal> {
 impl PrepareGroupDeletion {
     /// The request for the group that has this name in this state.
     pub fn new(state: &View, name: &str) -> PrepareGroupDeletion {
-        PrepareGroupDeletion {
-            name: name.to_owned(),
-            cutoffs: state.encoded_cutoffs(CutoffSubject::Group(name)).into(),
-        }
+        PrepareGroupDeletion { name: name.to_owned(), stamp: state.encoded_stamp(RevocationMark::Group(name)).into() }
     }
 
     /// Refuses a step if another request has deleted the group meanwhile, because the name may be in use again.
     fn check_same_group(&self, state: &View) -> Result<(), Refusal> {
-        let is_same = !state.was_group_deleted_since(&self.name, &self.cutoffs);
+        let is_same = !state.was_group_deleted_since(&self.name, &self.stamp);
         if is_same { Ok(()) } else { Err(Refusal::not_found("group", self.name.as_str())) }
     }
 

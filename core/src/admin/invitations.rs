@@ -18,9 +18,8 @@ use crate::request::{
     Refusal, Revocation, Work,
 };
 use crate::state::{
-    Activity, CellId, CollectionValue, CredentialRejection, CutoffSubject, DataKey, Group, InvitationCreator,
-    InvitationStatus, InvitationUse, Membership, NameClaimant, Profile, UserInvitation, View, WriteKind, name,
-    status,
+    Activity, CellId, CollectionValue, CredentialRejection, DataKey, Group, InvitationCreator, InvitationStatus,
+    InvitationUse, Membership, NameClaimant, Profile, RevocationMark, UserInvitation, View, WriteKind, name, status,
 };
 use crate::time::Wall;
 
@@ -169,15 +168,15 @@ impl Decision for CreateInvitation {
         let secret = Zeroizing::new(
             URL_SAFE_NO_PAD.encode(&on.idempotent_bytes::<32>("user invitation", &self.description)[..]),
         );
-        let with_cutoffs = |group: &String| (group.clone(), state.encoded_cutoffs(CutoffSubject::Group(group)));
+        let with_stamp = |group: &String| (group.clone(), state.encoded_stamp(RevocationMark::Group(group)));
         let invitation = UserInvitation {
             hash: UserInvitation::hash_secret(&secret),
             description: self.description.clone(),
             created: now,
             expires: now.after(self.lifetime),
             max_uses: self.max_uses,
-            groups: self.groups.iter().map(with_cutoffs).collect_tree(),
-            cutoffs: state.encoded_cutoffs(CutoffSubject::Everybody),
+            groups: self.groups.iter().map(with_stamp).collect_tree(),
+            stamp: state.encoded_stamp(RevocationMark::Cluster),
             creator,
         };
         let id = UserInvitation::id_from_secret(&secret);

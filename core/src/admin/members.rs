@@ -210,11 +210,11 @@ impl Join {
                 && statement.is_signed(crypto, key);
             let is_by_member = statement.author(key).is_some_and(|author| roster.is_member(author));
             let is_expired = state.has_expired(statement.made.after(INVITATION_TTL), now);
-            // A statement dated in the future would extend its own lifetime and escape the cutoff below.
+            // A statement dated in the future would extend its own lifetime and escape the comparisons below.
             let is_in_future = statement.made > now.after(state.config.gossip.max_clock_drift);
-            let is_after_cutoff = statement.made > roster.last_expulsion().max(roster.last_reset())
+            let is_current = statement.made > roster.last_expulsion().max(roster.last_reset())
                 && !state.is_revoked_by_acceptance(&statement);
-            is_invitation && is_by_member && is_after_cutoff && !is_expired && !is_in_future
+            is_invitation && is_by_member && is_current && !is_expired && !is_in_future
         })
     }
 }

@@ -52,8 +52,8 @@ pub(super) fn record_inviter(on: &Context<'_>, actor: &Actor, changes: &mut Vec<
     };
     let account = on.state.token_owner(user).ok_or_else(|| Refusal::not_found("user", user))?;
     let api_token = if let Actor::ApiToken(token) = actor { Some(token.id.clone()) } else { None };
-    let recoveries = on.state.known_recoveries(user);
-    let (entry, value) = NodeInviter { account, api_token, resets: on.state.token_resets(), recoveries }.to_entry(id);
+    let stamp = Some(on.state.stamp(&NodeInviter::revocation_marks(user)).to_text());
+    let (entry, value) = NodeInviter { account, api_token, stamp }.to_entry(id);
     changes.push(Change::InsertEntry { entry, value, expiry: on.now.wall.after(INVITATION_TTL), owner: None });
     Ok(())
 }

@@ -35,21 +35,11 @@ pub trait Entry: Ord + Clone + Fingerprint {
     /// The approximate size of the entry in a message, in bytes.
     fn size(&self, value: &Self::Value) -> usize;
 
-    /// How a value relates to the size that peers accept.
-    fn fit(&self, _value: &Self::Value) -> EntryFit {
-        EntryFit::WithinLimit
+    /// Whether peers would refuse the value for its size. It then applies on this replica, but is part of no message
+    /// and no digest.
+    fn is_withheld(&self, _value: &Self::Value) -> bool {
+        false
     }
-}
-
-/// How an entry's value relates to the size that peers accept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum EntryFit {
-    /// The normal case.
-    WithinLimit,
-    /// A join exceeded the limit, and was replaced by a stricter value, which replicates.
-    Saturated,
-    /// Peers would refuse the value. It applies on this replica, but is part of no message and no digest.
-    Withheld,
 }
 
 /// All expiries within one [`EPOCH_MS`].
@@ -71,8 +61,8 @@ pub struct ExpiringMap<T: Entry> {
     entries: OrdMap<T, (Wall, T::Value)>,
     epochs: OrdMap<Span, ExpiryBucket<T>>,
     arrivals: OrdMap<u64, T>,
-    /// The entries that are saturated or withheld.
-    over_limit: OrdSet<T>,
+    /// The entries that peers would refuse.
+    withheld: OrdSet<T>,
     next_arrival: u64,
     purge_mark: Wall,
 }
@@ -119,7 +109,7 @@ impl<T: Entry> ExpiringMap<T> {
             entries: OrdMap::new(),
             epochs: OrdMap::new(),
             arrivals: OrdMap::new(),
-            over_limit: OrdSet::new(),
+            withheld: OrdSet::new(),
             next_arrival: 0,
             purge_mark: mark,
         }
@@ -144,11 +134,8 @@ impl<T: Entry> ExpiringMap<T> {
             }
             None => (expiry, value),
         };
-        let fit = key.fit(&value);
-        if fit != EntryFit::WithinLimit {
-            self.over_limit.insert(key.clone());
-        }
-        if fit == EntryFit::Withheld {
+        if key.is_withheld(&value) {
+            self.withheld.insert(key.clone());
             self.entries.insert(key, (expiry, value));
             return true;
         }
@@ -237,14 +224,14 @@ impl<T: Entry> ExpiringMap<T> {
         self.entries.is_empty()
     }
 
-    /// The entries that are saturated or withheld.
-    pub fn over_limit(&self) -> impl Iterator<Item = (&T, EntryFit)> + '_ {
-        self.over_limit.iter().filter_map(|key| Some((key, key.fit(self.get(key)?))))
+    /// The entries that are [withheld](Entry::is_withheld).
+    pub fn withheld(&self) -> impl Iterator<Item = &T> + '_ {
+        self.withheld.iter()
     }
 
     /// The entry's expiry and value, if it is present and not withheld.
     pub fn replicated(&self, key: &T) -> Option<&(Wall, T::Value)> {
-        self.entries.get(key).filter(|(_, value)| key.fit(value) != EntryFit::Withheld)
+        self.entries.get(key).filter(|(_, value)| !key.is_withheld(value))
     }
 
     /// All entries that replicate, by kind and then by expiry.
@@ -259,8 +246,7 @@ impl<T: Entry> ExpiringMap<T> {
         let due =
             self.epochs.iter().filter(|((_, epoch), _)| epoch.start() <= last).flat_map(|(_, bucket)| &bucket.items);
         let mut expired: Vec<T> = due.filter(|(expiry, _)| *expiry <= last).map(|(_, key)| key.clone()).collect();
-        let withheld = self.over_limit().filter(|(_, fit)| *fit == EntryFit::Withheld).map(|(key, _)| key);
-        expired.extend(withheld.filter(|key| self.expiry(key).is_some_and(|expiry| expiry <= last)).cloned());
+        expired.extend(self.withheld().filter(|key| self.expiry(key).is_some_and(|expiry| expiry <= last)).cloned());
         expired.iter().for_each(|key| self.remove_existing(key));
         expired
     }
@@ -268,7 +254,7 @@ impl<T: Entry> ExpiringMap<T> {
     /// Removes an existing entry from everything except the log of arrivals.
     fn remove_existing(&mut self, key: &T) {
         let (expiry, value) = self.entries.remove(key).expect("callers looked whether it is held");
-        if self.over_limit.remove(key).is_some() && key.fit(&value) == EntryFit::Withheld {
+        if self.withheld.remove(key).is_some() {
             return;
         }
 

@@ -24,9 +24,7 @@ pub use delta::{Changes, CutPart, Delta, DeltaCut};
 pub use digest::{BUCKETS, Digest, Fingerprint};
 pub use dot::{Dot, Incarnation, MAX_SEQ, NodeId, NodeIdError, ReplicaId};
 pub(crate) use expiring::MAX_ARRIVAL_BYTES;
-pub use expiring::{
-    ArrivalCursor, EPOCH_MS, Entry, EntryFit, Epoch, ExpiringMap, MAX_ARRIVALS, MAX_ARRIVALS_AT_ONCE, Span,
-};
+pub use expiring::{ArrivalCursor, EPOCH_MS, Entry, Epoch, ExpiringMap, MAX_ARRIVALS, MAX_ARRIVALS_AT_ONCE, Span};
 pub use fault::DeltaFault;
 pub(crate) use load::DigestBuilder;
 pub use load::StoreLoader;

@@ -598,7 +598,7 @@ impl Decision for ContinueSession {
     const NAME: &'static str = "continue_session";
 
     fn evaluate(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
-        let receipt = Receipt { last_cutoff: u64::MAX, ..Receipt::default() };
+        let receipt = Receipt { last_revocation: u64::MAX, ..Receipt::default() };
         ReissueSession { session: self.session.clone(), receipt }.evaluate(on)
     }
 }
@@ -610,7 +610,11 @@ impl Decision for ReissueSession {
     const NAME: &'static str = "continue_session";
 
     fn evaluate(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
-        let known = on.state.with_own_cutoffs(&self.session.user, &self.session.known, self.receipt.last_cutoff);
+        let known = on.state.stamp_after_own_revocation(
+            &self.session.user,
+            &self.session.known,
+            self.receipt.last_revocation,
+        );
         let session = Session { sid: *on.crypto.bytes(), known, ..self.session.clone() };
         let cookie = session::encrypt_cookie(on, &session).ok_or(LoginFault::NotReady)?;
         Ok((IssuedSession { cookie, session }, Vec::new()))

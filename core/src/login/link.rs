@@ -1,8 +1,8 @@
 //! Invitation and password reset links.
 //!
 //! A link contains an encrypted payload, so any node can accept it without a stored record. It replaces only the
-//! password, never a second factor. Every change made through a link writes a revocation marker (a cutoff) for the
-//! user, which invalidates that link and all their others.
+//! password, never a second factor. Every change made through a link writes the user's revocation mark,
+//! which invalidates that link and all their others.
 
 mod dependencies;
 pub(super) mod enrolment;
@@ -33,8 +33,8 @@ use crate::request::{
     Actor, Change, Context, Decision, DecisionResult, EarlyExit, LinkKind, Refusal, Revocation, SubjectParts,
 };
 use crate::state::{
-    Activity, Credential, CredentialRejection, CutoffSubject, CutoffVector, DataKey, KnownCutoffs, Permission,
-    Profile, Sub, View,
+    Activity, Credential, CredentialRejection, DataKey, Permission, Profile, RevocationMark, RevocationStamp, Sub,
+    View, WriteVector,
 };
 use crate::time::Wall;
 
@@ -79,9 +79,9 @@ struct LinkPayload {
     created: Wall,
     #[n(4)]
     creator: LinkCreator,
-    /// The cluster-wide cutoffs and the user's cutoffs that were known when the link was created.
+    /// The stamp for [`RevocationMark::of_user`].
     #[n(5)]
-    cutoffs: [ByteVec; 2],
+    stamp: [ByteVec; 2],
     /// The only address to which the link was mailed, or `None` if its creator delivers it.
     #[n(6)]
     mailed_to: Option<String>,
@@ -231,7 +231,7 @@ impl LinkPurpose {
 }
 
 impl LinkPayload {
-    /// Creates the payload of a link, and records the cutoffs and other state on which its validity depends.
+    /// Creates the payload of a link, and records the stamp and other state on which its validity depends.
     fn new(
         on: &Context<'_>,
         user: &str,
@@ -240,9 +240,7 @@ impl LinkPayload {
         creator: LinkCreator,
         mailed_to: Option<&str>,
     ) -> LinkPayload {
-        let subjects = CutoffSubject::of_user(user);
-        let known = on.state.cutoffs(&subjects[..2]);
-        let known = [0, 1].map(|index| known.0.get(index).map(CutoffVector::to_bytes).unwrap_or_default().into());
+        let stamp = RevocationMark::of_user(user).map(|mark| on.state.encoded_stamp(mark));
         let (user, mailed_to) = (user.to_owned(), mailed_to.map(str::to_owned));
         let mut payload = LinkPayload {
             user,
@@ -250,7 +248,7 @@ impl LinkPayload {
             purpose,
             created: on.now.wall,
             creator,
-            cutoffs: known,
+            stamp,
             mailed_to,
             dependencies: None,
             app: None,
@@ -283,8 +281,8 @@ impl LinkPayload {
         std::array::from_fn(|at| hash[at])
     }
 
-    fn known_cutoffs(&self) -> KnownCutoffs {
-        KnownCutoffs(self.cutoffs.iter().map(|names| CutoffVector::from_bytes(names).unwrap_or_default()).collect())
+    fn stamp(&self) -> RevocationStamp {
+        RevocationStamp(self.stamp.iter().map(|names| WriteVector::from_bytes(names).unwrap_or_default()).collect())
     }
 
     /// Decrypts a link, and validates it against the current state.
@@ -375,7 +373,7 @@ impl LinkPayload {
         match first_factor.map_err(|_| LinkFault::NotReady)? {
             FirstFactorResult::In(logged_in) => Ok(Ok(lift_link_restriction(Session {
                 sid: self.session_id(),
-                known: self.known_cutoffs(),
+                known: self.stamp(),
                 ..logged_in.session
             }))),
             // A link replaces only the password, so the second factor must have been presented in the browser's

@@ -14,7 +14,7 @@ use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Revocation};
 use crate::state::name::{display_name, email_address};
-use crate::state::{Activity, CollectionValue, DataKey, EmailChange, Profile, Sub, User, View};
+use crate::state::{Activity, CollectionValue, CredentialRejection, DataKey, EmailChange, Profile, Sub, User, View};
 use crate::time::Wall;
 
 const ENCRYPTION_LABEL: &[u8] = b"symbolon email change v1";
@@ -100,7 +100,7 @@ pub enum EmailLinkFault {
     NotReady,
 }
 
-/// The encrypted content of a link. The stored request with this ID has the expiry and the cutoffs.
+/// The encrypted content of a link. The stored request with this ID has the expiry and the stamp.
 #[derive(Encode, Decode)]
 struct EmailLinkPayload {
     #[n(0)]
@@ -198,7 +198,7 @@ impl Decision for RequestEmailChange {
         let content = EmailLinkPayload { user: key.clone(), sub: user.sub, address: address.clone(), id };
         let value = encrypted::encrypt_value(on, ENCRYPTION_LABEL, &content).ok_or(LoginFault::NotReady)?;
         let url = format!("{}/ui/confirm-email/{}", on.state.config.issuer.trim_end_matches('/'), *value);
-        let known = on.state.cutoffs(&EmailChange::cutoff_subjects(key)).to_text();
+        let known = on.state.stamp(&EmailChange::revocation_marks(key)).to_text();
         let former = user.profile.email.clone();
         let pending = EmailChange { sub: user.sub, address: address.clone(), former, id, expires, known };
         let confirmation =
@@ -238,7 +238,11 @@ fn validate_email_link<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, U
         })?;
     let EmailLinkPayload { user: key, sub, address, id } = content;
     let pending = view.pending_email(&key, on.now.wall);
-    let pending = pending.filter(|pending| view.check(&(&*key, *pending), on.now.wall).is_ok());
+    let pending = match pending.map(|pending| view.check(&(&*key, pending), on.now.wall)) {
+        Some(Err(CredentialRejection::Unavailable)) => return Err(EmailLinkFault::NotReady.into()),
+        Some(Ok(())) => pending,
+        _ => None,
+    };
     // Each request has a random ID, so a newer request invalidates the links of earlier ones.
     let is_pending = pending.is_some_and(|pending| (pending.id, &pending.address) == (id, &address));
     let is_valid = |user: &User<'_>| user.sub == sub && is_pending && view.profile_source(&key).is_none();

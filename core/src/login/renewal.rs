@@ -11,7 +11,7 @@ use super::password::{IssuedSession, LoginFault};
 use super::session::{self, Session};
 use crate::config::{MAX_EARLIER_SIGN_INS, MAX_SESSION_AGE};
 use crate::request::{Change, Context, Decision, DecisionResult};
-use crate::state::{Client, CutoffSubject, SessionClients, View};
+use crate::state::{Client, RevocationMark, SessionClients, View};
 
 /// Decides whether a sign-in that just succeeded continues the caller's former session. It does not validate the new
 /// session, so it is for this purpose only.
@@ -59,7 +59,7 @@ impl Decision for RenewSession {
 impl RenewSession {
     /// The former session after this sign-in, or `None` if it cannot be continued.
     ///
-    /// The cutoffs are those of the new sign-in alone. A cutoff that only the former cookie lists may stand for a new
+    /// The stamp is that of the new sign-in alone. A revocation that only the former cookie lists may stand for a new
     /// password, and this node has then just accepted the old one.
     fn continue_session(&self, on: &Context<'_>, previous: &Session) -> Option<Session> {
         let (view, fresh) = (on.state, &self.session);
@@ -92,6 +92,6 @@ fn extend_session_clients(view: &View, session: &Session) -> Option<Change> {
         let (user, sub, known) = (session.user.clone(), session.sub.0, session.known.to_text());
         is_needed.then(|| SessionClients { user, sub, known, ..SessionClients::default() })
     })?;
-    let owner = Some(CutoffSubject::User(&session.user).entry());
+    let owner = Some(RevocationMark::User(&session.user).cell());
     Some(Change::InsertEntry { entry, value: clients.write(), expiry: session.expires, owner })
 }

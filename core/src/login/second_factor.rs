@@ -11,18 +11,18 @@ use super::enrolment::EnrolmentTicket;
 use super::password::{IssuedSession, LoginFault};
 use super::session::{self, amr};
 use super::totp;
-use crate::config::CUTOFF_TTL;
+use crate::config::MAX_CREDENTIAL_TTL;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Question};
 use crate::state::{
-    Activity, CredentialKind, CredentialRejection, CutoffSubject, DataKey, EntryId, EntryKind, KnownCutoffs,
-    RecoveryCodes, Requirements, Revocable, Sub, TotpKey, Validity,
+    Activity, CredentialRejection, DataKey, EntryId, EntryKind, RecoveryCodes, Requirements, Revocable,
+    RevocationMark, RevocationStamp, Sub, TotpKey, Validity,
 };
 use crate::time::Wall;
 
 /// The second factor has to follow the first one within this time.
 pub(super) const TICKET_TTL_MS: u64 = 5 * 60 * 1000;
-/// A browser is trusted for this long. Cutoffs, which can end the trust, are remembered as long.
-pub const TRUSTED_BROWSER_TTL_MS: u64 = CUTOFF_TTL.as_millis() as u64;
+/// A browser is trusted for this long.
+pub const TRUSTED_BROWSER_TTL_MS: u64 = MAX_CREDENTIAL_TTL.as_millis() as u64;
 
 const TICKET_LABEL: &[u8] = b"symbolon second factor v1";
 const TRUSTED_BROWSER_LABEL: &[u8] = b"symbolon trusted browser v1";
@@ -84,10 +84,9 @@ pub(super) struct PendingLogin {
     /// The first factor's `amr` value (RFC 8176).
     #[n(3)]
     pub first_method: String,
-    /// The revocation markers (cutoffs) that were known when the ticket was issued. A later one invalidates the
-    /// ticket.
+    /// The stamp for [`RevocationMark::of_user`], as text.
     #[n(4)]
-    pub cutoffs: String,
+    pub stamp: String,
     /// When the user authenticated at an upstream provider, which can be long before `since`.
     #[n(5)]
     pub authenticated: Option<Wall>,
@@ -143,7 +142,7 @@ struct TrustedBrowserCookie {
     #[n(1)]
     expires: Wall,
     #[n(2)]
-    cutoffs: String,
+    stamp: String,
 }
 
 /// Completes a first factor: opens a session, or issues a ticket for the second factor. Every sign-in method uses
@@ -225,13 +224,11 @@ pub(super) fn to_login_fault(rejection: CredentialRejection) -> LoginFault {
 
 /// A ticket with its expiry time.
 impl Revocable for (&PendingLogin, Wall) {
-    const KIND: CredentialKind = CredentialKind::SignInTicket;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        let (PendingLogin { user, sub, accepted_at: since, cutoffs: known, is_exposed, .. }, expires) = *self;
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
+        let (PendingLogin { user, sub, accepted_at: since, stamp: known, is_exposed, .. }, expires) = *self;
         require.unexpired(expires)?;
         require.plausible_issue_time(*since)?;
-        require.no_new_cutoffs(&CutoffSubject::of_user(user), &KnownCutoffs::from_text(known))?;
+        require.unrevoked(&RevocationMark::of_user(user), &RevocationStamp::from_text(known))?;
         require.enabled_user(user, *sub)?;
         require.exposure_recorded(user, *is_exposed == Some(true))
     }
@@ -239,12 +236,10 @@ impl Revocable for (&PendingLogin, Wall) {
 
 /// A cookie with the key of the user who presents it.
 impl Revocable for (&str, &TrustedBrowserCookie) {
-    const KIND: CredentialKind = CredentialKind::TrustedBrowser;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        let (user, TrustedBrowserCookie { sub, expires, cutoffs: known }) = *self;
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
+        let (user, TrustedBrowserCookie { sub, expires, stamp: known }) = *self;
         require.unexpired(*expires)?;
-        require.no_new_cutoffs(&CutoffSubject::of_user(user), &KnownCutoffs::from_text(known))?;
+        require.unrevoked(&RevocationMark::of_user(user), &RevocationStamp::from_text(known))?;
         require.enabled_user(user, *sub)
     }
 }
@@ -252,13 +247,13 @@ impl Revocable for (&str, &TrustedBrowserCookie) {
 impl PendingLogin {
     /// A first factor that was accepted just now.
     pub fn new(on: &Context<'_>, user: &str, sub: Sub, first: &str) -> PendingLogin {
-        let known = on.state.cutoffs(&CutoffSubject::of_user(user)).to_text();
+        let known = on.state.stamp(&RevocationMark::of_user(user)).to_text();
         PendingLogin {
             user: user.to_owned(),
             sub,
             accepted_at: on.now.wall,
             first_method: first.to_owned(),
-            cutoffs: known,
+            stamp: known,
             authenticated: None,
             is_exposed: on.state.has_exposed_credential(user).then_some(true),
         }
@@ -389,7 +384,7 @@ impl Question for TrustBrowser {
         let trusted = on.state.user(&self.user).map(|user| TrustedBrowserCookie {
             sub: user.sub,
             expires: Wall(on.now.wall.0.saturating_add(TRUSTED_BROWSER_TTL_MS)),
-            cutoffs: on.state.cutoffs(&CutoffSubject::of_user(&self.user)).to_text(),
+            stamp: on.state.stamp(&RevocationMark::of_user(&self.user)).to_text(),
         });
         Outcome::answer(trusted.and_then(|trusted| encrypted::encrypt_value(on, TRUSTED_BROWSER_LABEL, &trusted)))
     }

@@ -10,11 +10,11 @@ use minicbor::{Decode, Encode};
 use zeroize::Zeroizing;
 
 use crate::codec;
-use crate::config::CUTOFF_TTL;
+use crate::config::MAX_CREDENTIAL_TTL;
 use crate::request::{Context, Outcome, Question};
 use crate::state::{
-    Activity, CredentialKind, CredentialRejection, CutoffSubject, DataKey, DenialReason, EntryId, KnownCutoffs,
-    Requirements, Revocable, Sub, Validity, View, WrappingKey, WrappingKeyId,
+    Activity, CredentialRejection, DataKey, DenialReason, EntryId, Requirements, Revocable, RevocationMark,
+    RevocationStamp, Sub, Validity, View, WrappingKey, WrappingKeyId,
 };
 use crate::time::Wall;
 
@@ -68,9 +68,8 @@ pub struct Session {
     pub authenticated: Wall,
     /// When this cookie of the session expires.
     pub expires: Wall,
-    /// The revocation markers (cutoffs) of the cluster and the user that were known when the session was opened. A
-    /// later one revokes the session.
-    pub known: KnownCutoffs,
+    /// The stamp for [`RevocationMark::of_user`].
+    pub known: RevocationStamp,
     /// How the user authenticated, by the names of RFC 8176: `pwd`, `otp`, `hwk`, `swk`, `mfa`.
     pub amr: Vec<String>,
     /// Whether the session was opened on a sign-in page. False for API sign-ins, and in cookies of older builds.
@@ -101,7 +100,7 @@ struct SessionCookie<'a> {
     #[n(4)]
     expires: Wall,
     #[b(5)]
-    known_cutoffs: Cow<'a, str>,
+    stamp: Cow<'a, str>,
     /// Cookies of older builds lack this field: all their sessions began with a password.
     #[n(6)]
     #[cbor(default)]
@@ -156,7 +155,7 @@ pub fn issue_session(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Op
         sub,
         authenticated: now,
         expires: now.after(view.session_ttl()),
-        known: view.cutoffs(&CutoffSubject::of_user(user)),
+        known: view.stamp(&RevocationMark::of_user(user)),
         amr: amr.iter().map(|&method| method.to_owned()).collect(),
         in_browser: false,
         stays: false,
@@ -194,7 +193,7 @@ pub(super) fn encrypt_cookie(on: &Context<'_>, session: &Session) -> Option<Zero
         sub: *sub,
         authenticated: *authenticated,
         expires: *expires,
-        known_cutoffs: known.to_text().into(),
+        stamp: known.to_text().into(),
         amr: amr.clone(),
         in_browser: in_browser.then_some(true),
         stay_signed_in: stays.then_some(true),
@@ -386,7 +385,7 @@ fn decode_session(plaintext: &[u8]) -> Option<Session> {
         sub: cookie.sub,
         authenticated: cookie.authenticated,
         expires: cookie.expires,
-        known: KnownCutoffs::parse(&cookie.known_cutoffs)?,
+        known: RevocationStamp::parse(&cookie.stamp)?,
         amr: if cookie.amr.is_empty() { vec![amr::PASSWORD.to_owned()] } else { cookie.amr },
         in_browser: cookie.in_browser.unwrap_or_default(),
         stays: cookie.stay_signed_in.unwrap_or_default(),
@@ -400,7 +399,7 @@ fn decode_session(plaintext: &[u8]) -> Option<Session> {
 /// The earliest time at which a session with one cookie can have begun. An upstream provider may have authenticated
 /// the user long before.
 fn default_start_time(authenticated: Wall, expires: Wall) -> Wall {
-    authenticated.max(expires.before(CUTOFF_TTL))
+    authenticated.max(expires.before(MAX_CREDENTIAL_TTL))
 }
 
 /// Whether a session is invalid for a reason that newer data about its user could not change.
@@ -413,13 +412,11 @@ pub(super) fn has_ended(view: &View, session: &Session, now: Wall) -> bool {
 }
 
 impl Revocable for Session {
-    const KIND: CredentialKind = CredentialKind::Session;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         require.unexpired(self.expires)?;
         // A provider's sign-in can be older than the session, and would seem recent once a fast clock is corrected.
         require.plausible_issue_time(self.authenticated.max(self.began))?;
-        require.no_new_cutoffs(&CutoffSubject::of_user(&self.user), &self.known)?;
+        require.unrevoked(&RevocationMark::of_user(&self.user), &self.known)?;
         require.not_revoked(EntryId::session(self.sid))?;
         require.enabled_user(&self.user, self.sub)?;
         require.exposure_recorded_if_privileged(&self.user, self.is_exposed)

@@ -12,7 +12,7 @@ use crate::codec;
 use crate::config::SITE_CODE_TTL;
 use crate::request::{Context, EarlyExit};
 use crate::state::{
-    CredentialKind, CredentialRejection, CutoffSubject, DataKey, DenialReason, KnownCutoffs, Requirements, Revocable,
+    Activity, CredentialRejection, DataKey, DenialReason, Requirements, Revocable, RevocationMark, RevocationStamp,
     SiteOrigin, Sub, Validity, View, WrappingKeyId,
 };
 use crate::time::Wall;
@@ -36,8 +36,8 @@ pub(crate) struct SiteBinding<'a> {
 pub(crate) struct SiteSession {
     /// Its `amr` is reduced to `mfa` or nothing.
     pub session: Session,
-    /// The known cutoffs of the app, and of the app's access to the user.
-    pub app_cutoffs: KnownCutoffs,
+    /// The stamp for the app, and for the app's access to the user.
+    pub app_stamp: RevocationStamp,
     /// When the code was issued.
     pub issued: Wall,
 }
@@ -71,11 +71,11 @@ struct SiteCookiePayload<'a> {
     is_mfa: bool,
     #[n(7)]
     stay_signed_in: bool,
-    /// Both lists of cutoffs are absent while they are empty, which is the normal case.
+    /// Both stamps are absent while they are empty, which is the normal case.
     #[b(8)]
-    cutoffs: Option<&'a str>,
+    stamp: Option<&'a str>,
     #[b(9)]
-    app_cutoffs: Option<&'a str>,
+    app_stamp: Option<&'a str>,
 }
 
 impl SiteBinding<'_> {
@@ -93,12 +93,10 @@ impl SiteBinding<'_> {
 
 /// A code or cookie with its app's ID.
 impl Revocable for (&str, &SiteSession) {
-    const KIND: CredentialKind = CredentialKind::SiteCookie;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        let (app, SiteSession { session, app_cutoffs, .. }) = *self;
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
+        let (app, SiteSession { session, app_stamp, .. }) = *self;
         session.dependencies(require)?;
-        require.no_new_cutoffs(&CutoffSubject::of_app(&session.user, app), app_cutoffs)
+        require.unrevoked(&RevocationMark::of_app(&session.user, app), app_stamp)
     }
 }
 
@@ -106,7 +104,7 @@ impl SiteSession {
     /// The caller has checked that the session may use the app.
     pub fn new(on: &Context<'_>, session: Session, app: &str) -> SiteSession {
         SiteSession {
-            app_cutoffs: on.state.cutoffs(&CutoffSubject::of_app(&session.user, app)),
+            app_stamp: on.state.stamp(&RevocationMark::of_app(&session.user, app)),
             session,
             issued: on.now.wall,
         }
@@ -115,8 +113,8 @@ impl SiteSession {
     /// The code or cookie. `None` while there is no wrapping key.
     pub fn encrypt(&self, on: &Context<'_>, binding: SiteBinding<'_>) -> Option<String> {
         let (key, session) = (on.state.wrapping.sealing()?, &self.session);
-        let [cutoffs, app_cutoffs] =
-            [&session.known, &self.app_cutoffs].map(|known| (!known.is_empty()).then(|| known.to_text()));
+        let [stamp, app_stamp] =
+            [&session.known, &self.app_stamp].map(|known| (!known.is_empty()).then(|| known.to_text()));
         let plaintext = codec::to_cbor(&SiteCookiePayload {
             sid: session.sid,
             user: &session.user,
@@ -126,8 +124,8 @@ impl SiteSession {
             issued: self.issued,
             is_mfa: session.is_mfa(),
             stay_signed_in: session.stays,
-            cutoffs: cutoffs.as_deref(),
-            app_cutoffs: app_cutoffs.as_deref(),
+            stamp: stamp.as_deref(),
+            app_stamp: app_stamp.as_deref(),
         });
         let (head, nonce) = ([&[binding.type_tag()], &key.id.0[..]].concat(), *on.crypto.bytes::<12>());
         let sealed =
@@ -157,7 +155,12 @@ impl SiteSession {
     /// The session that a valid cookie may sign out. A user whom only the access rule excludes can still do that.
     pub(crate) fn for_sign_out(on: &Context<'_>, binding: SiteBinding<'_>, text: &[u8]) -> Option<Session> {
         let opened = SiteSession::decrypt(on, binding, text).ok()?;
-        on.state.check(&(binding.app, &opened), on.now.wall).ok().map(|()| opened.session)
+        match on.state.check(&(binding.app, &opened), on.now.wall) {
+            Ok(()) => Some(opened.session),
+            // An announced revocation may never arrive, so it must not prevent a sign-out.
+            Err(CredentialRejection::Unavailable) if on.state.may(Activity::Validate) => Some(opened.session),
+            Err(_) => None,
+        }
     }
 
     fn decrypt(
@@ -188,14 +191,14 @@ impl SiteSession {
 
     fn decode(plaintext: &[u8]) -> Option<SiteSession> {
         let encoded: SiteCookiePayload<'_> = minicbor::decode(plaintext).ok()?;
-        let cutoffs = |text: Option<&str>| text.map_or(Some(KnownCutoffs::default()), KnownCutoffs::parse);
+        let parse = |text: Option<&str>| text.map_or(Some(RevocationStamp::default()), RevocationStamp::parse);
         let session = Session {
             sid: encoded.sid,
             user: encoded.user.to_owned(),
             sub: encoded.sub,
             authenticated: encoded.authenticated,
             expires: encoded.expires,
-            known: cutoffs(encoded.cutoffs)?,
+            known: parse(encoded.stamp)?,
             amr: encoded.is_mfa.then(|| amr::MFA.to_owned()).into_iter().collect(),
             in_browser: true,
             stays: encoded.stay_signed_in,
@@ -203,7 +206,7 @@ impl SiteSession {
             earlier_sign_ins: Vec::new(),
             is_exposed: false,
         };
-        Some(SiteSession { session, app_cutoffs: cutoffs(encoded.app_cutoffs)?, issued: encoded.issued })
+        Some(SiteSession { session, app_stamp: parse(encoded.app_stamp)?, issued: encoded.issued })
     }
 
     fn is_within_code_ttl(&self, on: &Context<'_>) -> bool {

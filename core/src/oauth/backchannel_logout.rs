@@ -10,7 +10,7 @@ use super::rp_logout::app_sid;
 use super::{app_logout, client_signing_alg, pairwise, signer_for};
 use crate::login::Session;
 use crate::request::{Change, Context, LogoutOutcome, Outcome, Question, UrlSource, Work};
-use crate::state::{AppSessions, Client, CutoffSubject, EntryValue, SessionClients, Sub, View, status};
+use crate::state::{AppSessions, Client, EntryValue, RevocationMark, SessionClients, Sub, View, status};
 use crate::time::Wall;
 
 /// A logout token expires after this time.
@@ -124,7 +124,7 @@ pub(super) fn logout_work(
 }
 
 fn store_session_clients(sid: [u8; 16], clients: &SessionClients, expiry: Wall) -> Change {
-    let owner = CutoffSubject::User(&clients.user).entry();
+    let owner = RevocationMark::User(&clients.user).cell();
     Change::InsertEntry { entry: SessionClients::entry_id(sid), value: clients.write(), expiry, owner: Some(owner) }
 }
 

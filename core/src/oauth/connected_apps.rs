@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::claims::OFFLINE_ACCESS;
 use super::grants::{SignIn, token_ttl_s};
 use crate::request::{Change, Context};
-use crate::state::{AppListing, Client, KnownCutoffs, list_entry_expiry, list_entry_id};
+use crate::state::{AppListing, Client, RevocationStamp, list_entry_expiry, list_entry_id};
 
 /// How an app receives its tokens.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,7 +41,7 @@ pub(super) fn record_connected_app(
         stays_connected: is_offline && can_refresh,
         token_expires: Some(token_expires),
     };
-    let known = KnownCutoffs::parse(&sign_in.encoded_cutoffs).unwrap_or_default();
+    let known = RevocationStamp::parse(&sign_in.encoded_stamp).unwrap_or_default();
     Change::InsertEntry {
         entry: list_entry_id(sign_in.sub),
         value: listing.write(on.now.wall, expires, &known),

@@ -20,7 +20,7 @@ use crate::config::MAX_USER_CODES;
 use crate::login::Session;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
 use crate::state::{
-    Client, CutoffSubject, DataKey, DeviceRequest, EntryId, EntryKind, MAX_DEVICE_ENTRY_BYTES, Scope, UserCode,
+    Client, DataKey, DeviceRequest, EntryId, EntryKind, MAX_DEVICE_ENTRY_BYTES, RevocationMark, Scope, UserCode,
 };
 use crate::time::Wall;
 
@@ -272,7 +272,7 @@ impl Decision for DecideDeviceRequest {
             false => DeviceRequest::Denied,
         };
         let Some(value) = answer.write() else { return Err(DeviceFault::TooLong.into()) };
-        let owner = Some(CutoffSubject::User(&self.session.user).entry());
+        let owner = Some(RevocationMark::User(&self.session.user).cell());
         let enter = Change::InsertEntry { entry: pending.entry, value, expiry: pending.expiry, owner };
         let logout_tracking = backchannel_logout::track_for_logout(on, &self.session, &self.client, pending.client);
         let logout_tracking = logout_tracking.into_iter().filter(|_| self.allows);

@@ -63,7 +63,7 @@ pub struct AccessTokenClaims {
     /// The space-separated scopes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scope: Option<String>,
-    /// The cutoffs that were known when the token was issued. Any other cutoff that applies to the token revokes it.
+    /// The token's [stamp](crate::state::RevocationStamp), unless it is empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cut: Option<String>,
     /// The grant ID of a user's token: 16 bytes in base64url.
@@ -76,7 +76,7 @@ pub struct AccessTokenClaims {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub act: Option<ActClaim>,
     /// For an exchanged token, the client of the first token in the chain. For an MCP client's token, the MCP
-    /// server's app ID. A cutoff for that app also revokes this token.
+    /// server's app ID. A revocation of that app also revokes this token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<String>,
     /// The key or certificate to which the token is bound.

@@ -10,7 +10,7 @@ use super::sealed::{self, PayloadKind};
 use crate::codec;
 use crate::request::{Context, Outcome, Question};
 use crate::state::{
-    CredentialKind, CutoffSubject, KnownCutoffs, KnownWrites, Requirements, Revocable, RevocationMark, Validity, View,
+    KnownWrites, Requirements, Revocable, RevocationMark, RevocationStamp, StatusMark, Validity, View,
 };
 
 /// Makes the cookie by which a browser is recognised later.
@@ -30,26 +30,26 @@ pub struct IsKnownBrowser {
 /// The content of the cookie.
 #[derive(Encode, Decode)]
 struct KnownBrowser {
-    /// The result of [`account_digest`]. The cookie outlives cutoffs, so they alone would not keep it invalid.
+    /// The result of [`account_digest`].
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
     account_hash: [u8; 32],
-    /// The cluster-wide cutoffs and the user's cutoffs that were known when the cookie was issued.
+    /// The stamp for [`RevocationMark::of_user`], as text.
     #[n(1)]
-    cutoffs: String,
-    /// The known marks of the same subjects. Older builds omit them.
+    stamp: String,
+    /// In a cookie of store version 2, the known writes of the status cells for the same subjects.
     #[n(2)]
-    revocation_marks: Option<Vec<KnownWrites>>,
+    statuses: Option<Vec<KnownWrites>>,
 }
 
 /// A cookie with the key of the user who presents it.
 impl Revocable for (&str, &KnownBrowser) {
-    const KIND: CredentialKind = CredentialKind::KnownBrowser;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        let (user, KnownBrowser { cutoffs, revocation_marks: marks, .. }) = *self;
-        require.unchanged_marks(&RevocationMark::for_user(user), marks.as_deref().unwrap_or_default())?;
-        require.no_new_cutoffs(&CutoffSubject::of_user(user), &KnownCutoffs::from_text(cutoffs))
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
+        let (user, KnownBrowser { stamp, statuses, .. }) = *self;
+        if let Some(known) = statuses {
+            require.unchanged_statuses(&[StatusMark::Cluster, StatusMark::User(user)], known)?;
+        }
+        require.unrevoked(&RevocationMark::of_user(user), &RevocationStamp::from_text(stamp))
     }
 }
 
@@ -70,12 +70,11 @@ impl Question for RememberBrowser {
     const NAME: &'static str = "remember_browser";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        let cutoffs = on.state.cutoffs(&CutoffSubject::of_user(&self.user)).to_text();
-        let marks = Some(on.state.snapshot_marks(&RevocationMark::for_user(&self.user)));
+        let stamp = on.state.stamp(&RevocationMark::of_user(&self.user)).to_text();
         let browser = account_digest(on.state, &self.user).map(|account| KnownBrowser {
             account_hash: account,
-            cutoffs,
-            revocation_marks: marks,
+            stamp,
+            statuses: None,
         });
         Outcome::answer(
             browser.and_then(|browser| sealed::encrypt(on, PayloadKind::KnownBrowser, &codec::to_cbor(&browser))),

@@ -19,7 +19,7 @@ use crate::compact::CollectTree;
 use crate::login::Session;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
 use crate::state::{
-    AppProtocol, ClaimTarget, Claims, Client, CutoffSubject, DataKey, EntryValue, GrantId, REDEMPTION_BYTES,
+    AppProtocol, ClaimTarget, Claims, Client, DataKey, EntryValue, GrantId, REDEMPTION_BYTES, RevocationMark,
     TOKEN_CLAIMS, View,
 };
 use crate::time::Wall;
@@ -198,7 +198,7 @@ impl RenewalPayload {
             entry,
             value,
             expiry: self.sign_in.expires,
-            owner: Some(CutoffSubject::User(&self.sign_in.user).entry()),
+            owner: Some(RevocationMark::User(&self.sign_in.user).cell()),
         }
     }
 
@@ -206,7 +206,7 @@ impl RenewalPayload {
     fn revocation_change(&self) -> Change {
         let (entry, value) = (GrantId(self.grant).entry(), GrantId::revoked_value());
         let expiry = refresh_token::last_token_expiry(&self.sign_in);
-        Change::InsertEntry { entry, value, expiry, owner: Some(CutoffSubject::User(&self.sign_in.user).entry()) }
+        Change::InsertEntry { entry, value, expiry, owner: Some(RevocationMark::User(&self.sign_in.user).cell()) }
     }
 }
 

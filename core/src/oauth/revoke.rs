@@ -8,7 +8,7 @@ use super::verify::{PresentedToken, SignatureCache, TokenError, verify};
 use super::{ClientRequest, OAuthError, password_login};
 use crate::mutants::mutate;
 use crate::request::{Change, Context, EarlyExit, Outcome, Question};
-use crate::state::{CutoffSubject, DataKey, MissingData, WriteKind};
+use crate::state::{DataKey, MissingData, RevocationMark, WriteKind};
 
 /// `POST /revoke`: a client revokes one of its tokens, and the revocation replicates to all nodes. The request also
 /// succeeds for a token that this cluster did not issue.
@@ -58,12 +58,12 @@ impl Revoke {
                 // client.
                 let owner = match decrypt_user(on, &verified.claims) {
                     Ok(Some(user)) => {
-                        CutoffSubject::Access { user: &user.name, client: user.client_key(&caller.id) }.entry()
+                        RevocationMark::Access { user: &user.name, client: user.client_key(&caller.id) }.cell()
                     }
                     Ok(None) | Err(_) if on.state.unstored_client_kind(&caller.id).is_some() => {
                         return done(Vec::new());
                     }
-                    Ok(None) | Err(_) => CutoffSubject::Client(&caller.id).entry(),
+                    Ok(None) | Err(_) => RevocationMark::App(&caller.id).cell(),
                 };
                 done(vec![Change::Invalidate { entry: verified.id, expiry: verified.expires, owner: Some(owner) }])
             }

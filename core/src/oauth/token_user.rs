@@ -11,8 +11,8 @@ use super::{AccessTokenClaims, Audience, jwt};
 use crate::codec;
 use crate::request::{Context, EarlyExit};
 use crate::state::{
-    Activity, CredentialKind, CredentialRejection, CutoffSubject, DataKey, GrantId, KnownCutoffs, MissingData,
-    Requirements, Revocable, Sub, Validity, View,
+    Activity, CredentialRejection, DataKey, GrantId, MissingData, Requirements, Revocable, RevocationMark,
+    RevocationStamp, Sub, Validity, View,
 };
 use crate::time::Wall;
 
@@ -45,7 +45,7 @@ impl TokenUser {
         if self.mcp.is_some() { PayloadKind::McpUser } else { PayloadKind::User }
     }
 
-    /// The name of the token's client in consents and cutoffs.
+    /// The name of the token's client in consents and revocations.
     pub(crate) fn client_key<'a>(&'a self, client_id: &'a str) -> &'a str {
         self.mcp.as_ref().map_or(client_id, |mcp| &mcp.client_key)
     }
@@ -101,14 +101,12 @@ impl TokenFault {
 }
 
 impl Revocable for (&AccessTokenClaims, &TokenUser) {
-    const KIND: CredentialKind = CredentialKind::AccessToken;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         let (claims, user) = *self;
-        let known = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
-        require.no_new_cutoffs(&CutoffSubject::of_access(&user.name, user.client_key(&claims.client_id)), &known)?;
+        let known = claims.cut.as_deref().and_then(RevocationStamp::parse).unwrap_or_default();
+        require.unrevoked(&RevocationMark::of_access(&user.name, user.client_key(&claims.client_id)), &known)?;
         if let Some(origin) = &claims.origin {
-            require.no_new_cutoffs(&CutoffSubject::of_app(&user.name, origin), &known.for_original_client())?;
+            require.unrevoked(&RevocationMark::of_app(&user.name, origin), &known.for_original_client())?;
         }
         require.unrevoked_grant(GrantId(
             claims.grant.as_deref().and_then(jwt::decode_exact).ok_or(CredentialRejection::Revoked)?,
@@ -127,13 +125,22 @@ pub(crate) fn validate_access_token(
     if !on.state.may(Activity::Validate) {
         return Err(TokenFault::Unavailable);
     }
-    let VerifiedToken { claims, .. } = verify(on.state, token, on.now.wall, proof).map_err(|error| match error {
-        // Another node may have signed with a key that has not replicated here yet.
-        TokenError::UnknownKey(kid) => TokenFault::Missing(on.state.newer_lookup(DataKey::TokenKey(kid))),
-        TokenError::Malformed => TokenFault::Malformed,
-        _ => TokenFault::Invalid,
-    })?;
+    let VerifiedToken { claims, id, .. } =
+        verify(on.state, token, on.now.wall, proof).map_err(|error| match error {
+            // Another node may have signed with a key that has not replicated here yet.
+            TokenError::UnknownKey(kid) => TokenFault::Missing(on.state.newer_lookup(DataKey::TokenKey(kid))),
+            TokenError::Malformed => TokenFault::Malformed,
+            _ => TokenFault::Invalid,
+        })?;
     let user = validate_user(on, &claims)?;
+    let to_fault = |rejection| match rejection {
+        CredentialRejection::Unavailable => TokenFault::Unavailable,
+        _ => TokenFault::Invalid,
+    };
+    if user.is_none() {
+        // `verify` ignores notices of revocations. For a user's token, `validate_user` has checked them.
+        on.state.check(&(&claims, id), on.now.wall).map_err(to_fault)?;
+    }
     if user.as_ref().is_none_or(|user| user.mcp.is_none()) {
         let access = McpServerAccess {
             user: user.as_ref().map(|user| &*user.name),
@@ -141,7 +148,7 @@ pub(crate) fn validate_access_token(
             // `iat` is rounded down.
             issued: Wall::from_seconds(claims.iat.saturating_add(1)),
         };
-        audience_list(&claims).iter().try_for_each(|name| access.check(on, name)).map_err(|_| TokenFault::Invalid)?;
+        audience_list(&claims).iter().try_for_each(|name| access.check(on, name)).map_err(to_fault)?;
     }
     Ok(AcceptedToken { claims, user })
 }

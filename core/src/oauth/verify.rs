@@ -6,8 +6,7 @@ use std::sync::OnceLock;
 use super::jwt::{self, AccessTokenClaims, UnverifiedToken};
 use crate::mutants::mutate;
 use crate::state::{
-    CredentialKind, CredentialRejection, CutoffSubject, EntryId, KeyStage, KnownCutoffs, Requirements, Revocable,
-    Validity, View,
+    CredentialRejection, EntryId, KeyStage, Requirements, Revocable, RevocationMark, RevocationStamp, Validity, View,
 };
 use crate::time::Wall;
 
@@ -101,7 +100,7 @@ impl<'a> PresentedToken<'a> {
         if !is_authentic {
             return Err(TokenError::BadSignature);
         }
-        view.recorded_validity(self, now).map_err(|rejection| match rejection {
+        view.recorded_validity(&(claims, self.id), now).map_err(|rejection| match rejection {
             CredentialRejection::DeletedApp => TokenError::DeletedClient,
             _ => TokenError::Revoked,
         })
@@ -118,21 +117,14 @@ impl<'a> PresentedToken<'a> {
     }
 }
 
-/// The dependencies that can be read without a wrapping key.
-impl Revocable for PresentedToken<'_> {
-    const KIND: CredentialKind = CredentialKind::AccessToken;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        let AccessTokenClaims { client_id, origin, cut, .. } = &self.token.claims;
-        let known = cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
-        let by_revocations = require
-            .not_revoked(self.id)
-            .and(require.no_new_cutoffs(&[CutoffSubject::Everybody, CutoffSubject::Client(client_id)], &known))
-            .and(require.no_new_cutoffs(
-                origin.as_deref().map(CutoffSubject::Client).as_slice(),
-                &known.for_original_client(),
-            ));
-        by_revocations?;
+/// A token's claims with its ID: the dependencies that can be read without a wrapping key.
+impl Revocable for (&AccessTokenClaims, EntryId) {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
+        let (AccessTokenClaims { client_id, origin, cut, .. }, id) = *self;
+        let stamp = cut.as_deref().and_then(RevocationStamp::parse).unwrap_or_default();
+        require.not_revoked(id)?;
+        require.unrevoked(&[RevocationMark::Cluster, RevocationMark::App(client_id)], &stamp)?;
+        require.unrevoked(origin.as_deref().map(RevocationMark::App).as_slice(), &stamp.for_original_client())?;
         [client_id].into_iter().chain(origin).try_for_each(|id| require.app_not_deleted(id))
     }
 }

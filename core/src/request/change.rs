@@ -26,9 +26,8 @@ pub enum Change {
         entry: EntryId,
         /// When the credential expires, after which the entry is not needed.
         expiry: Wall,
-        /// The cutoff of the owner, which ends all their sessions and tokens. The cutoff is written instead of this
-        /// entry if the owner has used up their quota.
-        owner: Option<EntryId>,
+        /// The owner's revocation mark, which is written instead of this entry if the owner has used up their quota.
+        owner: Option<CellId>,
     },
     /// Insert an expiring entry with a value. The entry's kind determines how concurrent values merge.
     InsertEntry {
@@ -38,14 +37,9 @@ pub enum Change {
         value: EntryValue,
         /// When the entry expires.
         expiry: Wall,
-        /// The cutoff of the owner, which ends all their sessions and tokens. The cutoff is written as well if the
-        /// owner has used up their quota.
-        owner: Option<EntryId>,
+        /// The owner's revocation mark, which is written as well if the owner has used up their quota.
+        owner: Option<CellId>,
     },
-    /// End all sessions and tokens of a subject, by writing a cutoff under this entry id.
-    CutOff(EntryId),
-    /// Like `CutOff`, for a user who sets up their first second factor. The links that the user created stay valid.
-    CutOffForFirstFactor(EntryId),
     /// Add this wrapping key to those of the cluster.
     AddWrappingKey(Secret32),
     /// Replace all wrapping keys with a new one, so that nothing encrypted earlier can be decrypted.
@@ -81,8 +75,6 @@ impl Change {
             Change::Put(cell, _) | Change::Remove(cell) => Some(cell),
             Change::Invalidate { .. }
             | Change::InsertEntry { .. }
-            | Change::CutOff(_)
-            | Change::CutOffForFirstFactor(_)
             | Change::AddWrappingKey(_)
             | Change::ReplaceWrappingKeys
             | Change::AcceptDatabase
@@ -231,8 +223,6 @@ impl std::fmt::Debug for Change {
             Change::Remove(cell) => write!(f, "Remove({cell:?})"),
             Change::Invalidate { entry, .. } => write!(f, "Invalidate({entry:?})"),
             Change::InsertEntry { entry, .. } => write!(f, "InsertEntry({entry:?})"),
-            Change::CutOff(entry) => write!(f, "CutOff({entry:?})"),
-            Change::CutOffForFirstFactor(entry) => write!(f, "CutOffForFirstFactor({entry:?})"),
             Change::AddWrappingKey(_) => f.write_str("AddWrappingKey"),
             Change::ReplaceWrappingKeys => f.write_str("ReplaceWrappingKeys"),
             Change::AcceptDatabase => f.write_str("AcceptDatabase"),

@@ -3,7 +3,7 @@
 use super::Change;
 use crate::state::{
     AppDenial, AppHost, AppPassword, AppRule, CellId, Client, ClientSecret, Collection, CollectionValue, Consent,
-    CutoffSubject, EntryKind, ExchangeRule, Membership, Passkey, StatementKind, TrustedIssuer, UpstreamIdentity,
+    EntryKind, ExchangeRule, Membership, Passkey, RevocationMark, StatementKind, TrustedIssuer, UpstreamIdentity,
     Value, View, status,
 };
 
@@ -30,10 +30,6 @@ const GRANT_COLLECTIONS: &[Collection] = &[
 
 /// Returns true if the changes of one request revoke a credential, or remove access that the state `before` grants.
 pub fn is_revocation(changes: &[Change], before: &View) -> bool {
-    // Reusing the ID of a deleted app writes a cutoff for tokens that the deletion has already revoked.
-    let clients = changes.iter().filter_map(Change::cell).filter(|cell| cell.collection == status::CLIENTS);
-    let deleted = clients.filter(|cell| before.is_denied(status::CLIENTS, &cell.id));
-    let redundant: Vec<_> = deleted.map(|cell| CutoffSubject::Client(&cell.id).entry()).collect();
     let is_inviting = changes.iter().any(|change| matches!(change, Change::Invite(_)));
     changes.iter().any(|change| match change {
         Change::Put(cell, value) => restricts_access(cell, value, before),
@@ -43,8 +39,7 @@ pub fn is_revocation(changes: &[Change], before: &View) -> bool {
         Change::InsertEntry { entry, .. } => {
             change.ends_grant() || (entry.kind == EntryKind::INVITATION && !is_inviting)
         }
-        Change::CutOff(entry) => !redundant.contains(entry),
-        Change::CutOffForFirstFactor(_) | Change::ReplaceWrappingKeys | Change::AcceptDatabase => true,
+        Change::ReplaceWrappingKeys | Change::AcceptDatabase => true,
         Change::AddStatement(statement) => [StatementKind::Remove, StatementKind::Reset].contains(&statement.word),
         Change::SignStatement(kind, ..) => *kind == StatementKind::Remove,
         Change::AddWrappingKey(_)
@@ -74,7 +69,12 @@ pub fn overrides_wildcard(changes: &[Change], before: &View) -> bool {
 fn restricts_access(cell: &CellId, value: &Value, before: &View) -> bool {
     let app_exists = || before.get::<Client>(&cell.id).is_some();
     match cell.collection {
-        AppDenial::COLLECTION | status::APP_PASSWORDS => true,
+        // Reusing the ID of a deleted app revokes only tokens that the deletion has already revoked.
+        RevocationMark::COLLECTION => !matches!(
+            RevocationMark::from_cell(cell),
+            Some(RevocationMark::App(id)) if before.is_denied(status::CLIENTS, id)
+        ),
+        AppDenial::COLLECTION => true,
         ClientSecret::COLLECTION => app_exists(),
         Client::COLLECTION => before.get::<Client>(&cell.id).is_some_and(|old| {
             old.bypass.iter().any(|entry| value.read::<Client>().is_none_or(|new| !new.bypass.contains(entry)))

@@ -40,8 +40,8 @@ pub struct Receipt {
     /// Whether the change [is a revocation](super::is_revocation). The node's HTTP interface sets this for requests with
     /// a write concern; without one, `held_by` is always empty.
     pub is_revocation: bool,
-    /// The greatest number among the cutoffs that the change wrote, or 0. Later cutoffs have greater numbers.
-    pub last_cutoff: u64,
+    /// The greatest timestamp among the change's writes of revocation marks, or 0.
+    pub last_revocation: u64,
     /// Whether this node has left or was expelled. Members that know this reject its changes.
     pub is_former_member: bool,
     /// If the change [overrides a wildcard](super::overrides_wildcard), the names of the peers that have not

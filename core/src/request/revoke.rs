@@ -1,8 +1,8 @@
-//! Builds the changes that revoke sessions, tokens and other credentials. No other code decides which cutoffs
-//! (expiring markers that invalidate everything issued earlier) and permanent marks an event writes.
+//! Builds the changes that revoke sessions, tokens and other credentials. No other code decides which revocation marks
+//! an event writes.
 //!
-//! A cutoff expires, so it is written together with a mark for the credentials that outlive it. The stored credentials
-//! that this node has are also removed or revoked individually, because an exceeded quota writes no mark.
+//! A mark covers the credentials that this node has not received. Some stored ones are also removed or revoked
+//! individually, so that the audit log and webhooks report them.
 
 use std::collections::BTreeSet;
 
@@ -10,8 +10,8 @@ use super::Change;
 use crate::compact::CollectTree;
 use crate::mutants::perform;
 use crate::state::{
-    ApiToken, AppPassword, CellId, Client, CollectionValue, Consent, CutoffSubject, Namespace, NodeInvitation,
-    NodeInviter, RevocationMark, View, is_mcp_client_key, name, status,
+    Client, CollectionValue, Consent, Namespace, NodeInvitation, NodeInviter, RevocationMark, View, former_name_cell,
+    name, status,
 };
 use crate::time::Wall;
 
@@ -53,111 +53,77 @@ pub(crate) enum Revocation<'a> {
     UserInvitation(&'a str),
     /// One node invitation.
     NodeInvitation([u8; 16]),
-    /// The stored credentials that only a cutoff revokes so far. Earlier releases and exceeded quotas write no marks.
-    /// Consents are too numerous for one write, so this covers only their first batch, with these IDs.
-    CutOffCredentials { consents: &'a [String] },
-    /// A further batch of the consents that a cutoff revokes.
-    CutOffConsents(&'a [String]),
 }
 
 impl Change {
     /// The changes that make a revocation permanent on every node that receives them.
     pub(crate) fn revoke(revocation: Revocation<'_>, state: &View) -> Vec<Change> {
+        use RevocationMark as Mark;
         match revocation {
-            Revocation::Everything => revoke_everything(&[CutoffSubject::Everybody], state),
-            Revocation::Database => revoke_everything(&[CutoffSubject::Everybody, CutoffSubject::Acceptance], state),
-            Revocation::FirstFactor(user) => {
-                revoke_user(Change::CutOffForFirstFactor(CutoffSubject::User(user).entry()), user, state)
-            }
-            Revocation::User(user) => revoke_user(Change::cut_off(CutoffSubject::User(user)), user, state),
+            Revocation::Everything => revoke_everything(&[Mark::Cluster], state),
+            Revocation::Database => revoke_everything(&[Mark::Cluster, Mark::Acceptance], state),
+            Revocation::FirstFactor(user) => revoke_user(user, state),
+            Revocation::User(user) => [revoke_user(user, state), vec![Change::mark(Mark::Creator(user))]].concat(),
             Revocation::Delegations(user, now) => revoke_delegations(user, state, now),
             Revocation::Recovery(user, now) => revoke_created_credentials(user, state, now),
             Revocation::UserNames(user) => revoke_names(user, state),
-            Revocation::AppPasswords(user) => vec![Change::end_app_passwords(user, None, state)],
+            Revocation::AppPasswords(user) => vec![Change::mark(Mark::AppPasswords(user))],
             Revocation::UserAppAccess { user, client } => revoke_access(user, client, state),
-            Revocation::App(id) => {
-                vec![Change::cut_off(CutoffSubject::Client(id)), Change::reinstate(status::CLIENTS, id)]
-            }
+            Revocation::App(id) => vec![Change::mark(Mark::App(id)), Change::reinstate(status::CLIENTS, id)],
             Revocation::DeletedApp(id) => revoke_deleted_app(id),
-            Revocation::McpResource(url) => vec![Change::cut_off(CutoffSubject::Client(url))],
-            Revocation::Mailbox(user) => vec![Change::cut_off(CutoffSubject::Mailbox(user))],
-            Revocation::Group(name) => vec![Change::cut_off(CutoffSubject::Group(name))],
+            Revocation::McpResource(url) => vec![Change::mark(Mark::App(url))],
+            Revocation::Mailbox(user) => vec![Change::mark(Mark::Mailbox(user))],
+            Revocation::Group(name) => vec![Change::mark(Mark::Group(name))],
             Revocation::ApiToken(id) => revoke_api_token(id, state),
             Revocation::UserInvitation(id) if state.is_denied(status::INVITATIONS, id) => Vec::new(),
             Revocation::UserInvitation(id) => vec![Change::deny(status::INVITATIONS, id)],
             Revocation::NodeInvitation(id) => Vec::from_iter(state.node_invitation(id).and_then(revoke_invitation)),
-            Revocation::CutOffCredentials { consents } => sweep_cut_off_credentials(consents, state),
-            Revocation::CutOffConsents(ids) => ids.iter().map(|id| Change::remove::<Consent>(id)).collect(),
         }
     }
 
-    /// Whether this is the cutoff of [`Revocation::User`] for this user.
+    /// Whether this change is part of [`Revocation::User`] for this user, and of no lesser revocation.
     pub(crate) fn revokes_user(&self, user: &str) -> bool {
-        matches!(self, Change::CutOff(entry) if *entry == CutoffSubject::User(user).entry())
+        self.cell().and_then(RevocationMark::from_cell) == Some(RevocationMark::Creator(user))
     }
 
-    /// A cutoff alone, without the permanent mark that a complete revocation has.
-    pub fn cut_off(subject: CutoffSubject<'_>) -> Change {
-        Change::CutOff(subject.entry())
-    }
-
-    /// Revokes a user's app passwords for one app or for all, including those that this node has not received.
-    pub fn end_app_passwords(user: &str, client: Option<&str>, state: &View) -> Change {
-        let value = if client.is_some() { status::denied_value() } else { state.app_passwords_mark(user) };
-        Change::Put(AppPassword::mark_cell(user, client), value)
-    }
-
-    /// Writes the cluster's mark, which revokes all API tokens, including those that this node has not received.
-    pub(crate) fn end_all_api_tokens() -> Change {
-        Change::Put(ApiToken::reset_cell(), status::denied_value())
+    /// Writes a revocation mark.
+    pub fn mark(mark: RevocationMark<'_>) -> Change {
+        Change::Put(mark.cell(), RevocationMark::value())
     }
 }
 
-fn revoke_everything(subjects: &[CutoffSubject<'_>], state: &View) -> Vec<Change> {
-    let mut changes: Vec<Change> = subjects.iter().copied().map(Change::cut_off).collect();
-    changes.push(Change::end_all_api_tokens());
+fn revoke_everything(marks: &[RevocationMark<'_>], state: &View) -> Vec<Change> {
+    let mut changes: Vec<Change> = marks.iter().copied().map(Change::mark).collect();
     changes.extend(state.ids(Consent::COLLECTION, "").map(|id| Change::remove::<Consent>(id)));
     changes.extend(revoke_invitations(state, |_| true));
     changes
 }
 
-fn revoke_user(cutoff: Change, user: &str, state: &View) -> Vec<Change> {
-    let mut changes = vec![cutoff];
+fn revoke_user(user: &str, state: &View) -> Vec<Change> {
+    let mut changes = vec![Change::mark(RevocationMark::User(user))];
     changes.extend(state.consents(user).map(|(client, _)| Change::remove::<Consent>(&Consent::id(user, client))));
-    changes.push(Change::Put(AppPassword::mark_cell(user, None), status::denied_value()));
     changes
 }
 
 fn revoke_names(user: &str, state: &View) -> Vec<Change> {
     let aliases = state.aliases_of(Namespace::Users, user).into_iter().map(|alias| name::normalize_name(&alias.name));
     let names: BTreeSet<String> = aliases.chain([name::normalize_name(user)]).collect_tree();
-    names.iter().map(|name| write_mark(RevocationMark::FormerName(name))).collect()
-}
-
-fn write_mark(mark: RevocationMark<'_>) -> Change {
-    let (collection, id) = mark.cell();
-    Change::Put(CellId::new(collection, &*id), status::denied_value())
+    names.iter().map(|name| Change::Put(former_name_cell(name), status::denied_value())).collect()
 }
 
 fn revoke_access(user: &str, client: &str, state: &View) -> Vec<Change> {
     let mut changes = vec![
         Change::remove::<Consent>(&Consent::id(user, client)),
-        Change::cut_off(CutoffSubject::Access { user, client }),
+        Change::mark(RevocationMark::Access { user, client }),
     ];
     // Grants from before an MCP server was registered know it only by its URL.
     let url = state.get::<Client>(client).and_then(|server| server.mcp_resource.as_deref());
-    changes.extend(url.map(|client| Change::cut_off(CutoffSubject::Access { user, client })));
-    // Any user can invent MCP clients without a stored profile, so their marks would accumulate without limit.
-    if !is_mcp_client_key(client) || state.app_for_passwords(client).is_some() {
-        changes.push(Change::end_app_passwords(user, Some(client), state));
-    }
+    changes.extend(url.map(|client| Change::mark(RevocationMark::Access { user, client })));
     changes
 }
 
 fn revoke_deleted_app(id: &str) -> Vec<Change> {
-    let mut changes = Vec::new();
-    // Reusing the ID lifts the denial, and the new app can reach a node before the cutoff of that creation does.
-    changes.push(Change::cut_off(CutoffSubject::Client(id)));
+    let mut changes = vec![Change::mark(RevocationMark::App(id))];
     perform!(DenyLoses, {
         // Removing the cell is not enough, because a concurrent edit would survive it. The denial wins the merge.
         changes.push(Change::deny(status::CLIENTS, id));
@@ -178,10 +144,9 @@ fn revoke_delegations(user: &str, state: &View, now: Wall) -> Vec<Change> {
     changes
 }
 
-/// The mark covers what this node has not received. The rest is also revoked individually, so that the audit log
-/// and webhooks report it, and a concurrent transfer cannot release it.
+/// A concurrent transfer would release a token from the mark, so the known ones are also revoked individually.
 fn revoke_created_credentials(user: &str, state: &View, now: Wall) -> Vec<Change> {
-    let mut changes = vec![write_mark(RevocationMark::Recovery(user))];
+    let mut changes = vec![Change::mark(RevocationMark::Recovery(user))];
     changes.extend(state.tokens_created_by(user, now).map(|(id, _)| Change::deny(status::API_TOKENS, id)));
     changes.extend(state.node_invitations_created_by(user, now).into_iter().filter_map(revoke_invitation));
     changes
@@ -213,11 +178,4 @@ fn revoke_invitations(state: &View, matches: impl Fn(NodeInviter) -> bool) -> Ve
 fn revoke_invitation(invitation: NodeInvitation<'_>) -> Option<Change> {
     let NodeInvitation { entry, expiry, is_revoked, .. } = invitation;
     (!is_revoked).then(|| Change::InsertEntry { entry, value: invitation.revoked_value(), expiry, owner: None })
-}
-
-fn sweep_cut_off_credentials(consents: &[String], state: &View) -> Vec<Change> {
-    let mut changes: Vec<Change> = state.cut_off_app_passwords().map(Change::Remove).collect();
-    changes.extend(Change::revoke(Revocation::CutOffConsents(consents), state));
-    changes.extend(state.tokens_revoked_by_cutoff().flat_map(|id| revoke_api_token(id, state)));
-    changes
 }

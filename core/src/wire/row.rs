@@ -43,8 +43,6 @@ pub struct MetaRow {
     pub active_at: Option<Wall>,
     /// The rows of entries that expire after this time are kept, even below the purge mark. `None` if none are.
     pub deleted_until: Option<Wall>,
-    /// True if the clock may have been slow, because no majority had confirmed it.
-    pub is_clock_unverified: bool,
     /// True if the pinned peers come from a backup, and may include nodes that were expelled since.
     pub has_restored_members: bool,
     /// The sequence number of the last write in its process; 0 if an older build made it.
@@ -198,7 +196,7 @@ pub fn read_entry(key: &[u8], value: &[u8]) -> Result<(EntryKind, [u8; 16], Wall
         return Err(fault);
     }
     let kind = EntryKind(*kind);
-    decode_versioned(value, 3, |d| Ok((kind, *id, Wall(d.u64()?), EntryValue::from_stored(kind, d.bytes()?))))
+    decode_versioned(value, 3, |d| Ok((kind, *id, Wall(d.u64()?), EntryValue::new(d.bytes()?))))
 }
 
 /// The key of a membership statement. Statements are stored with the pinned peers, which survive the loss of the
@@ -250,7 +248,7 @@ pub fn encode_meta(meta: &MetaRow) -> Vec<u8> {
     let MetaRow { incarnation, clock, floor, digest, purge_mark, .. } = meta;
     let times = [(5, meta.put_back), (6, meta.active_at), (7, meta.deleted_until)];
     let times = || times.into_iter().filter_map(|(key, time)| Some((key, time?)));
-    let flags = [(8, meta.is_clock_unverified), (9, meta.has_restored_members), (11, meta.is_cloned)];
+    let flags = [(9, meta.has_restored_members), (11, meta.is_cloned)];
     let flags = || flags.into_iter().filter(|(_, is_set)| *is_set);
     let sequence = Some(meta.write_sequence).filter(|sequence| *sequence > 0);
     let announced = Some(&meta.announced).filter(|announced| !announced.is_empty());
@@ -324,7 +322,6 @@ pub fn read_meta(bytes: &[u8]) -> Result<MetaRow, WireFault> {
                 5 => meta.put_back = Some(Wall(d.u64()?)),
                 6 => meta.active_at = Some(Wall(d.u64()?)),
                 7 => meta.deleted_until = Some(Wall(d.u64()?)),
-                8 => meta.is_clock_unverified = d.bool()?,
                 9 => meta.has_restored_members = d.bool()?,
                 10 => meta.write_sequence = d.u64()?,
                 11 => meta.is_cloned = d.bool()?,

@@ -163,6 +163,12 @@ impl World {
         self.view.update_host_index(&cell);
     }
 
+    /// Writes a revocation mark.
+    pub fn write_mark(&mut self, mark: symbolon_core::state::RevocationMark<'_>) {
+        let cell = mark.cell();
+        self.put_value(cell.collection, &cell.id, symbolon_core::state::RevocationMark::value());
+    }
+
     pub fn remove<T: CollectionValue>(&mut self, id: &str) {
         self.writes += 1;
         let hlc = Hlc::at(Wall(NOW.0 + self.writes));

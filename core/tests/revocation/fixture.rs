@@ -13,6 +13,7 @@ use symbolon_core::state::{Sub, TokenGrant, TokenRole, View};
 use symbolon_core::testkit::{self, ADMINS};
 use symbolon_core::time::Now;
 
+use super::credentials::{CredentialPresenter, Response};
 use crate::common::cluster::Cluster;
 use crate::members_common::World;
 use crate::oauth_fixture::flow::{APP_REDIRECT_URI, VERIFIER, client_request};
@@ -87,6 +88,11 @@ impl Fixture {
             crypto: node.crypto.clone(),
             directory: DirectoryResponse::Silent,
         }
+    }
+
+    /// The first node's responses to these credentials.
+    pub fn responses<const N: usize>(&self, credentials: &[CredentialPresenter; N]) -> [Response; N] {
+        credentials.each_ref().map(|present| present(&self.probe(0)))
     }
 
     pub fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {

@@ -7,12 +7,12 @@ use symbolon_core::config::{Config, Registration, Upstream};
 use symbolon_core::login::{AppPasswordDenial, CreateAppPassword, ExternalIdentity, LogInFromUpstream, Session};
 use symbolon_core::oauth::{LogOutByRefreshToken, Revoke, RevokeConsent, verify};
 use symbolon_core::request::{Actor, Change};
-use symbolon_core::state::{ApiToken, Client, Consent, CutoffSubject, View};
+use symbolon_core::state::{ApiToken, Client, Consent};
 use symbolon_core::testkit::USER;
 
 use super::credentials::Response::*;
 use super::credentials::*;
-use super::events::{Event, NodeCondition, add_authenticator};
+use super::events::{Event, add_authenticator};
 use super::fixture::*;
 use crate::common::cluster::Write;
 use crate::oauth_fixture::flow::client_request;
@@ -27,34 +27,6 @@ impl Fixture {
         self.restart(|cluster| change(std::sync::Arc::make_mut(&mut cluster.nodes[index].config)));
         self.cluster().run_ms(10_000);
     }
-
-    fn responses<const N: usize>(&self, credentials: &[CredentialPresenter; N]) -> [Response; N] {
-        credentials.each_ref().map(|present| present(&self.probe(0)))
-    }
-}
-
-#[test]
-fn cutoff_without_a_mark_becomes_permanent() {
-    let f = &mut Fixture::new(1);
-    let revoked = [api_token(f, "eva"), consent(f), app_password(f)];
-    f.ask(Write(vec![Change::cut_off(CutoffSubject::Everybody)]));
-    let later = [api_token(f, "eva"), mcp_consent(f), app_password(f)];
-    f.advance_days(35);
-    assert_eq!((f.responses(&revoked), f.responses(&later)), ([Rejected; 3], [Accepted; 3]));
-}
-
-#[test]
-fn cutoff_is_kept_until_every_batch_of_consents_is_swept() {
-    let f = &mut Fixture::new(1);
-    let given = [consent(f)];
-    let record = f.probe(0).view.get::<Consent>(&Consent::id("eva", "web")).expect("it is stored").clone();
-    let copy = |number| Change::put(Consent::id("eva", &format!("app{number}")), &record).expect("a valid value");
-    f.ask(Write((0..1010).map(copy).collect()));
-    f.ask(Write(vec![Change::cut_off(CutoffSubject::Everybody)]));
-    f.advance_days(35);
-    f.cluster().run_ms(10_000);
-    assert_eq!(f.probe(0).view.consents("eva").count(), 0);
-    assert_eq!(f.responses(&given), [Rejected]);
 }
 
 #[test]
@@ -255,49 +227,6 @@ fn token_from_a_fast_clock_can_be_revoked_before_it_is_valid() {
     assert!(is_valid_later(f));
     f.expect_ok(Revoke::new(client_request(&basic("web", SECRET), &format!("token={}", token.as_str()))));
     assert!(!is_valid_later(f));
-}
-
-#[test]
-fn cutoff_outlasts_the_credentials_that_a_partitioned_node_issued() {
-    let run_days = |f: &mut Fixture, days| {
-        for _ in 0..days / 5 {
-            f.cluster().elapsed_ms += 5 * DAY_MS;
-            f.cluster().run_ms(10_000);
-        }
-    };
-    for days in [10, 45] {
-        let f = &mut Fixture::new(3);
-        NodeCondition::Partitioned.induce(f);
-        Event::SignOutEverywhere.apply(f);
-        run_days(f, days);
-        f.node = NodeCondition::NODE;
-        let cookie = trusted_browser(f);
-        assert_eq!(cookie(&f.probe(NodeCondition::NODE)), Accepted);
-        f.cluster().cut.clear();
-        f.cluster().run_ms(61_000);
-        run_days(f, 25);
-        assert_eq!([0, NodeCondition::NODE].map(|index| cookie(&f.probe(index))), [Rejected; 2], "{days} days");
-        run_days(f, 10);
-        assert!(
-            !f.probe(0).view.entries.contains(&CutoffSubject::User("eva").entry()),
-            "the cutoff is purged in the end"
-        );
-    }
-}
-
-#[test]
-fn late_mark_still_revokes_after_its_cutoff_has_expired() {
-    let (f, eva) = (&mut Fixture::new(3), CutoffSubject::User("eva"));
-    NodeCondition::Partitioned.induce(f);
-    Event::SignOutEverywhere.apply(f);
-    let [author, mut early] = [0, NodeCondition::NODE].map(|index| View::clone(&f.probe(index).view));
-    early.entries = author.entries.clone();
-    let (complete, partial) = (author.cutoffs(&[eva]), early.cutoffs(&[eva]));
-    assert!(!early.is_revoked_by_cutoff(&[eva], &partial) && author.is_revoked_by_cutoff(&[eva], &partial));
-    let mut later = author;
-    later.entries.purge(later.entries.expiry(&eva.entry()).unwrap());
-    assert!(!later.entries.contains(&eva.entry()));
-    assert!(later.is_revoked_by_cutoff(&[eva], &partial) && !later.is_revoked_by_cutoff(&[eva], &complete));
 }
 
 #[test]

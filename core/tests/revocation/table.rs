@@ -16,7 +16,7 @@ const RECOVERY_EVENTS: &[Event] = &[SignOutEverywhere, ChangePassword, FactorRes
 const SESSION_EVENTS: &[Event] =
     &[SignOutEverywhere, ChangePassword, FactorReset, UseResetLink, OwnSignOutEverywhere, OwnPasswordChange];
 const APP_EVENTS: &[Event] = &[Deny, RevokeAccess, DeleteApp];
-/// Lifetimes, in days. `SHORT_DAYS` stands for any that ends before a cutoff does.
+/// Lifetimes, in days. `SHORT_DAYS` stands for any that ends within 30 days.
 const SHORT_DAYS: u64 = 30;
 const UNLIMITED: u64 = u64::MAX;
 
@@ -170,7 +170,7 @@ fn deviations(event: Event, conditions: &[(NodeCondition, View)]) -> Vec<String>
     event.undo(&mut fixture);
     check(&fixture, "undone", 0);
     fixture.advance_days(35);
-    assert_eq!(fixture.probe(NodeCondition::NODE).view.entries.count(EntryKind::CUTOFF.0), 0, "{event:?}");
+    assert_eq!(fixture.probe(NodeCondition::NODE).view.entries.count(EntryKind::REVOCATION_NOTICE.0), 0, "{event:?}");
     check(&fixture, "day 35", 35);
     fixture.advance_days(365);
     check(&fixture, "day 400", 400);
@@ -212,7 +212,7 @@ fn deviations_after_isolation(event: Event, days: u64) -> Vec<String> {
 fn revocation_covers_credentials_from_a_node_that_returns_later() {
     let events =
         [ACCOUNT_EVENTS, APP_EVENTS, RECOVERY_EVENTS, &[OwnPasswordChange, RevokePasswords, EndAllSessions]].concat();
-    // After 90 days cutoffs are gone, but so are short-lived credentials, which only an immediate return tests.
+    // After 90 days, short-lived credentials have expired, which only an immediate return tests.
     let cases = events.into_iter().flat_map(|event| [(event, 0), (event, 90)]);
     let found: Vec<String> = cases.flat_map(|(event, days)| deviations_after_isolation(event, days)).collect();
     assert!(found.is_empty(), "{}", found.join("\n"));

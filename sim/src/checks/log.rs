@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::slice::Iter;
 use std::sync::{Arc, OnceLock};
 
-use symbolon_core::state::{EntryId, EntryValue, View};
+use symbolon_core::crdt::Dot;
+use symbolon_core::state::{CellId, EntryId, EntryKind, EntryValue, RevocationMark, View};
 
 use super::{FinalState, ReplicationLog, RunEnd};
 use crate::client::api::{Client, Session};
@@ -194,9 +195,22 @@ impl LoggedCall {
         });
 
         let is_included = |(id, value): &(EntryId, EntryValue)| {
-            view.entries.get(id).is_some_and(|stored| includes(id.kind, stored, value))
+            // A notice only announces a write, and expires long before the credentials that the write revokes.
+            id.kind == EntryKind::REVOCATION_NOTICE
+                || view.entries.get(id).is_some_and(|stored| includes(id.kind, stored, value))
         };
-        !changed.is_empty() && changed.iter().all(is_included) && view.cells.vector().covers(after.cells.vector())
+        // The vector also covers the lost writes of a closed incarnation, so the marks themselves are compared.
+        let has_mark = |id: &Arc<str>| {
+            let cell = CellId::new(RevocationMark::COLLECTION, id.clone());
+            let [earlier, later, stored] = [&**before, &**after, view].map(|view| view.cells.get(&cell));
+            let is_stored =
+                |write: Dot| stored.and_then(|it| it.op_of(write.replica)).is_some_and(|op| op.dot >= write);
+            earlier == later || later.is_none_or(|cell| cell.context().all(is_stored))
+        };
+        !changed.is_empty()
+            && changed.iter().all(is_included)
+            && view.cells.vector().covers(after.cells.vector())
+            && after.ids(RevocationMark::COLLECTION, "").all(has_mark)
     }
 
     /// The tokens that this call obtained for a code.

@@ -12,7 +12,7 @@ const DAY_MS: u64 = 24 * HOUR_MS;
 const CLEANUP_MS: u64 = 6_000;
 const SHORT_RETENTION: Span = Span::from_ms(1_000);
 
-/// The added times. The longer ones outlast deletion markers and access tokens; tombstones and cutoffs; and sign-outs
+/// The added times. The longer ones outlast deletion markers and access tokens; tombstones and sessions; and sign-outs
 /// and retired keys.
 const EXTENSIONS_MS: [u64; 6] = [0, CLEANUP_MS, CLEANUP_MS, 2 * HOUR_MS, 35 * DAY_MS, 65 * DAY_MS];
 

@@ -1,8 +1,8 @@
-//! Generates plans in which a node issues credentials while it has only part of a revocation.
+//! Generates plans in which a node has the notice of a revocation, but not yet the change that caused it.
 //!
-//! Manual: "If a cutoff arrives before the rest of its change, such as a new password, what the node issues in between
-//! is revoked when the rest arrives." Each revocation is the end of a delta of several parts, whose transfer a
-//! partition interrupts. All episodes revoke the same few subjects, so most cutoffs and marks have predecessors.
+//! Manual: such a node "returns 503 for the affected credentials", and "what it issues meanwhile is revoked when the
+//! change arrives". Each revocation is the end of a delta of several parts, whose transfer a partition interrupts. All
+//! episodes revoke the same few subjects, so most writes of marks have predecessors.
 
 use std::num::NonZeroU64;
 
@@ -96,7 +96,7 @@ pub(crate) fn generate_partial_changes(seed: u64) -> Plan {
     episodes.sort_by_key(|(event, repetition)| rng.at(1).at(*event as u64).at(*repetition).to_u64());
 
     for (number, (event, _)) in (0..).zip(episodes) {
-        // An event usually has the same author both times, because cutoffs and marks are tracked by author.
+        // An event usually has the same author both times, because stamps track writes by author.
         let is_other_author = rng.at(2).at(number).permille(150);
         let author = (rng.at(3).at(event as u64).below(2) + u64::from(is_other_author)) % 2;
         schedule.add_episode(event, author, &format!("part{number}"), rng.at(4).at(number));
@@ -162,8 +162,9 @@ impl Schedule {
             self.script.run(author, request);
         }
 
-        self.interrupt_transfer(node, rng.at(0));
         self.issue_all(node, name);
+        self.interrupt_transfer(node, rng.at(0));
+        self.use_during_transfer(event, node, name);
         self.script.run(node, Heal { yes: TrueFlag });
         self.script.converge(&MEMBERS);
         if matches!(event, Event::SetPassword | Event::UseResetLink) {
@@ -220,6 +221,19 @@ impl Schedule {
         self.script.run(node, Reset { link: format!("{name}-by"), user: BYSTANDER.into(), session: name.into() });
     }
 
+    /// Signs in with the former password, and presents what the notice announces as revoked.
+    fn use_during_transfer(&mut self, event: Event, node: u64, name: &str) {
+        self.script.run(node, login(USER, &self.password, &format!("{name}-meanwhile")));
+        self.script.run(node, request_token(&format!("{name}-meanwhile"), SERVICE));
+
+        if event.revokes_grants() {
+            self.script.refuse(node, Refresh { code: name.into(), stolen: false, lost: false, token: None });
+        }
+        if event.revokes_sessions() {
+            self.script.refuse(node, OpenLink { link: format!("{name}-by") });
+        }
+    }
+
     fn undo(&mut self, event: Event, node: u64) {
         match event {
             Event::DisableUser => self.script.run(node, EnableUser { user: USER.into() }),
@@ -250,6 +264,7 @@ impl Schedule {
 
         let token = token_expectation(&format!("{name}-service"), activity(event.revokes_service_tokens()));
         self.script.expect(&MEMBERS, Expect { token: Some(token), ..Expect::default() });
+        self.expect(&format!("{name}-meanwhile"), session, activity(event.revokes_service_tokens()));
 
         let later = format!("{name}-later");
         self.script.run(node, login(USER, &self.password, &later));

@@ -1,14 +1,13 @@
 //! Decrypts and summarizes frames for the history, as their receiver would decode them. No frame bytes are retained.
 
 use std::fmt;
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use symbolon_core::crdt::{Dot, NodeId};
 use symbolon_core::crypto::{Crypto, DecapsulationKey, VerifyingKey};
 use symbolon_core::envelope::{Envelope, Packet, Purpose};
 use symbolon_core::replica::IdentityKeys;
-use symbolon_core::state::{CutoffVector, EntryId, EntryKind, EntryValue};
+use symbolon_core::state::EntryId;
 use symbolon_core::wire::message::{self, Body, DeltaPart, Message};
 use symbolon_core::wire::record;
 use symbolon_engine::history::{MessagePurpose, MessageSummary};
@@ -20,8 +19,7 @@ use symbolon_engine::history::{MessagePurpose, MessageSummary};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ItemId {
     Op(Dot),
-    /// An expiring entry. A cutoff counts as one item for each dot in its value.
-    Entry(EntryId, Option<Dot>),
+    Entry(EntryId),
     /// One version of a node's record.
     Record(NodeId, u64),
 }
@@ -30,19 +28,8 @@ impl fmt::Display for ItemId {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ItemId::Op(dot) => write!(formatter, "{dot}"),
-            ItemId::Entry(id, None) => write!(formatter, "the expiring entry {id:?}"),
-            ItemId::Entry(id, Some(dot)) => write!(formatter, "revocation {} by {} in {id:?}", dot.seq, dot.replica),
+            ItemId::Entry(id) => write!(formatter, "the expiring entry {id:?}"),
             ItemId::Record(node, version) => write!(formatter, "version {version} of {node}'s record"),
-        }
-    }
-}
-
-impl ItemId {
-    /// This item and those that it includes: a cutoff supersedes the earlier ones of the same replica.
-    pub(crate) fn covered_range(self) -> RangeInclusive<ItemId> {
-        match self {
-            ItemId::Entry(id, Some(dot)) => ItemId::Entry(id, Some(Dot { seq: 0, ..dot }))..=self,
-            _ => self..=self,
         }
     }
 }
@@ -133,8 +120,7 @@ fn summarize_message(message: &Message) -> (MessageSummary, Vec<ItemId>) {
     };
     let summary = summarize(what, purpose, [cells, arrivals, records]);
     let ops = message.part.iter().flat_map(op_dots).map(ItemId::Op);
-    let entries =
-        message.arrivals.iter().flat_map(|entry| entry_items(EntryId::new(entry.kind, entry.id), &entry.value));
+    let entries = message.arrivals.iter().map(|entry| ItemId::Entry(EntryId::new(entry.kind, entry.id)));
     let records = message.records.iter().filter_map(|(raw, signature)| {
         let record = record::decode(raw, *signature).ok()?;
         Some(ItemId::Record(record.node, record.version))
@@ -144,15 +130,4 @@ fn summarize_message(message: &Message) -> (MessageSummary, Vec<ItemId>) {
 
 fn op_dots(part: &DeltaPart) -> impl Iterator<Item = Dot> + '_ {
     part.cells.iter().flat_map(|(_, cell)| cell.ops()).map(|op| op.dot)
-}
-
-/// The items in an expiring entry. Each dot in a cutoff is an item of its own, since another node may have written it.
-pub(crate) fn entry_items(id: EntryId, value: &EntryValue) -> Vec<ItemId> {
-    match id.kind {
-        EntryKind::CUTOFF => {
-            let names = CutoffVector::read(value).unwrap_or_default();
-            names.0.iter().map(|(replica, seq)| ItemId::Entry(id, Some(Dot { replica, seq }))).collect()
-        }
-        _ => vec![ItemId::Entry(id, None)],
-    }
 }

@@ -7,7 +7,7 @@ pub mod recorded;
 mod recorder;
 
 pub use frames::FrameDecoder;
-pub(crate) use frames::{ItemId, entry_items};
+pub(crate) use frames::ItemId;
 pub(crate) use names::NameTable;
 pub use names::Subject;
 pub use recorder::{MAX_TEXT_CHARS, Recorder};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use symbolon_core::state::{
     Authenticator, CellId, CollectionValue, Credential, FactorResets, FormerSubjects, ImportedPassword, KeyStage,
-    Membership, Profile, RecoveryCodes, Sub, TotpKey, UsersFileMarker, View, status,
+    Membership, Profile, RecoveryCodes, RevocationMark, Sub, TotpKey, UsersFileMarker, View, status,
 };
 
 use super::Index;
@@ -51,8 +51,9 @@ pub(crate) fn cell_owner(key: &CellId) -> Option<&str> {
         | ImportedPassword::COLLECTION
         | FormerSubjects::COLLECTION
         | TotpKey::COLLECTION => Some(&key.id),
-        // The other marks have a separator in their ID.
-        status::APP_PASSWORDS => Some(&*key.id).filter(|id| !id.contains(char::is_control)),
+        RevocationMark::COLLECTION => {
+            RevocationMark::from_cell(key).filter(|mark| !matches!(mark, RevocationMark::Access { .. }))?.user()
+        }
         Membership::COLLECTION => Some(Membership::parse(&key.id)?.0),
         _ => None,
     }
@@ -69,7 +70,7 @@ pub(crate) fn stage_name(stage: KeyStage) -> &'static str {
 /// Replaces ids of revoked tokens and sessions that have no name by the words "a token" and "a session".
 pub(crate) fn without_ids(text: &str) -> String {
     let mut output = text.to_owned();
-    for (id, kind) in [("token/", "a token"), ("session/", "a session"), ("cutoff/", "a cutoff")] {
+    for (id, kind) in [("token/", "a token"), ("session/", "a session"), ("notice/", "a revocation notice")] {
         while let Some(begin) = output.find(id) {
             let digits = output[begin + id.len()..].bytes().take_while(u8::is_ascii_hexdigit).count();
             output.replace_range(begin..begin + id.len() + digits, kind);

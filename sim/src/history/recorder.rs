@@ -312,7 +312,7 @@ impl Recorder {
             )
         };
         let (mut carried, item_ids) = opened.unwrap_or_else(unopened);
-        carried.items = item_ids.iter().flat_map(|one| self.covered_items(*one)).collect();
+        carried.items = item_ids.iter().filter_map(|one| self.items_by_id.get(one).copied()).collect();
         carried.items.sort_unstable();
         carried.items.dedup();
         self.writer.record_send((from, to), carried, in_reply_to)

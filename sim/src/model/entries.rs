@@ -3,7 +3,7 @@
 
 use symbolon_core::config::MAX_SESSION_CLIENTS;
 use symbolon_core::state::{
-    AppSessions, CutoffVector, DeviceRequest, EntryKind, EntryValue, GrantId, MAX_APP_SESSIONS, MAX_LISTED_PER_USER,
+    AppSessions, DeviceRequest, EntryKind, EntryValue, GrantId, MAX_APP_SESSIONS, MAX_LISTED_PER_USER,
     SessionClients, TAG_BYTES,
 };
 
@@ -19,7 +19,6 @@ pub fn includes(kind: EntryKind, value: &EntryValue, part: &EntryValue) -> bool 
     }
 
     let is_included = match kind {
-        EntryKind::CUTOFF => Some(cutoffs(part).0.iter().all(|(author, last)| cutoffs(value).0.get(author) >= last)),
         EntryKind::REDEMPTION => Some(*value == GrantId::revoked_value()),
         EntryKind::USER_CODE => Some(includes_device_request(value, part)),
         EntryKind::ROTATION => includes_rotation(value.bytes(), part.bytes()),
@@ -32,7 +31,7 @@ pub fn includes(kind: EntryKind, value: &EntryValue, part: &EntryValue) -> bool 
     is_included.unwrap_or_else(|| value.bytes() > part.bytes())
 }
 
-/// Whether `value` may contain some of what changed an entry from `before` to `after`. A concurrent cutoff or
+/// Whether `value` may contain some of what changed an entry from `before` to `after`. A concurrent
 /// redemption on another node does not count, because its value identifies its request.
 pub fn may_include_change(
     kind: EntryKind,
@@ -45,19 +44,10 @@ pub fn may_include_change(
     }
 
     match kind {
-        EntryKind::CUTOFF => {
-            let earlier = before.map(cutoffs).unwrap_or_default().0;
-            let stored = cutoffs(value).0;
-            cutoffs(after).0.iter().any(|(author, last)| last.min(stored.get(author)) > earlier.get(author))
-        }
         // A change from no redemption to a revoked grant may have passed through any redemption.
         EntryKind::REDEMPTION => includes(kind, value, after) || before.is_none() && includes(kind, after, value),
         _ => true,
     }
-}
-
-fn cutoffs(value: &EntryValue) -> CutoffVector {
-    CutoffVector::read(value).unwrap_or_default()
 }
 
 /// An approval includes its request, and a denial includes everything.

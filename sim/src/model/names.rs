@@ -27,7 +27,9 @@ pub(crate) fn describe_cell(key: &CellId) -> String {
         PasskeyHandle::COLLECTION => "the user handle of an imported passkey".into(),
         FormerSubjects::COLLECTION => format!("the former subjects of user {id}"),
         SubjectOwner::COLLECTION => "the owner of a subject".into(),
-        status::APP_PASSWORDS => format!("the app password revocations of {id}"),
+        symbolon_core::state::RevocationMark::COLLECTION => {
+            format!("the revocation mark ({})", id.replace(char::is_control, ", "))
+        }
         UsersFileMarker::COLLECTION => format!("the identity source of user {id}"),
         symbolon_core::state::ImportMarker::COLLECTION => format!("import marker {id}"),
         Group::COLLECTION => format!("group {id}"),

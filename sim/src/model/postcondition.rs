@@ -5,7 +5,7 @@ use anyhow::{Result, ensure};
 use symbolon_core::crdt::{ArrivalCursor, Dot, MAX_SEQ, ReplicaId};
 use symbolon_core::replica::Table;
 use symbolon_core::request::Change;
-use symbolon_core::state::{CutoffVector, EntryId, EntryKind, EntryValue, View};
+use symbolon_core::state::{EntryId, EntryKind, EntryValue, View};
 use symbolon_core::testkit::Disk;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
@@ -15,8 +15,6 @@ use super::entries::includes;
 /// Nodes may discard these before they expire.
 pub(crate) const DISCARDABLE_KINDS: [EntryKind; 3] =
     [EntryKind::LISTED, EntryKind::RETIRED_KEY, EntryKind::STATEMENT];
-/// The manual's minimum retention of a cutoff.
-const CUTOFF_TTL_MS: u64 = 30 * 86_400_000;
 
 /// The writes and expiring entries that a disk must contain.
 #[derive(Default)]
@@ -29,8 +27,8 @@ struct RequiredEntry {
     id: EntryId,
     value: EntryValue,
     expiry: Wall,
-    /// The cutoff that replaces a revocation beyond its owner's quota.
-    substitute: Option<Box<RequiredEntry>>,
+    /// The write of a revocation mark, which replaces the entry beyond its owner's quota.
+    substitute: Option<Dot>,
 }
 
 impl Postcondition {
@@ -62,13 +60,12 @@ impl Postcondition {
                     None => {}
                 },
                 Change::Invalidate { entry, expiry, owner } => required.entries.push(RequiredEntry {
-                    substitute: owner.map(|owner| Box::new(RequiredEntry::next_cutoff(state, owner))),
+                    substitute: owner.as_ref().map(|_| next_write),
                     ..RequiredEntry::new(*entry, EntryValue::default(), *expiry)
                 }),
                 Change::InsertEntry { entry, value, expiry, .. } => {
                     required.entries.push(RequiredEntry::new(*entry, value.clone(), *expiry));
                 }
-                Change::CutOff(entry) => required.entries.push(RequiredEntry::next_cutoff(state, *entry)),
                 _ => {}
             }
         }
@@ -83,10 +80,7 @@ impl Postcondition {
     /// Names the first write or entry that is missing.
     pub fn check(&self, disk: &Disk, now: Option<Wall>) -> Result<()> {
         for write in self.writes.iter().filter(|write| write.seq > 0) {
-            let mark = disk.get(&(Table::Marks, row::mark_key(write.replica)));
-            let is_stored =
-                mark.is_some_and(|mark| row::read_mark(mark).ok().is_none_or(|(seq, _)| seq >= write.seq));
-            ensure!(is_stored || is_closed(disk, write.replica), "the write {write}");
+            ensure!(has_write(disk, *write), "the write {write}");
         }
 
         for entry in &self.entries {
@@ -103,23 +97,18 @@ impl RequiredEntry {
         RequiredEntry { id, value, expiry, substitute: None }
     }
 
-    /// A cutoff by the node of `state` that is later than those in the state.
-    fn next_cutoff(state: &View, id: EntryId) -> RequiredEntry {
-        let own = own_replica(state);
-        let last = state.entries.get(&id).and_then(CutoffVector::read).map_or(0, |cutoffs| cutoffs.0.get(own));
-        RequiredEntry::new(
-            id,
-            CutoffVector::singleton(own, last + 1).write(),
-            Wall(state.read.wall.0 + CUTOFF_TTL_MS),
-        )
-    }
-
     fn is_stored(&self, disk: &Disk) -> bool {
         let key = row::entry_key(self.id);
         disk.get(&(Table::Expiring, key.clone())).is_some_and(|bytes| {
             row::read_entry(&key, bytes).ok().is_none_or(|(kind, _, _, stored)| includes(kind, &stored, &self.value))
-        }) || self.substitute.as_ref().is_some_and(|cutoff| cutoff.is_stored(disk))
+        }) || self.substitute.is_some_and(|write| has_write(disk, write))
     }
+}
+
+fn has_write(disk: &Disk, write: Dot) -> bool {
+    let mark = disk.get(&(Table::Marks, row::mark_key(write.replica)));
+    mark.is_some_and(|mark| row::read_mark(mark).ok().is_none_or(|(seq, _)| seq >= write.seq))
+        || is_closed(disk, write.replica)
 }
 
 /// Whether a later incarnation of the same node is closed. Its row replaces those of all earlier incarnations.

@@ -125,16 +125,13 @@ impl RunState {
             StatusField::Log => logs().map(|logs| logs.events.clone()).unwrap_or_default().into(),
             StatusField::Audit => logs().map(|logs| logs.audit.clone()).unwrap_or_default().into(),
             StatusField::Writes => logs().map_or(0, |logs| logs.writes).into(),
-            StatusField::Retained => retained_data(view, now),
+            StatusField::Retained => retained_data(view),
         }
     }
 }
 
 /// The data that a node keeps only for a limited time.
-fn retained_data(view: &View, now: Now) -> Value {
-    const DAY_MS: u64 = 24 * 3600 * 1000;
-    let cutoffs = view.entries.iter().filter(|(_, id, _)| id.kind == EntryKind::CUTOFF);
-    let days = cutoffs.map(|(expiry, _, _)| (expiry.0.saturating_sub(now.wall.0) + DAY_MS / 2) / DAY_MS);
+fn retained_data(view: &View) -> Value {
     let markers = view.cells.iter().filter(|(key, _)| has_deletion_marker(view, key));
     let keys = view.nodes.values().flat_map(|record| &record.token_keys);
     let keys = keys.filter(|key| key.algorithm() == JwsAlgorithm::Es256);
@@ -145,7 +142,7 @@ fn retained_data(view: &View, now: Now) -> Value {
         "retired_keys": view.entries.count(EntryKind::RETIRED_KEY.0),
         "retiring_keys": keys.filter(|key| matches!(key.stage, KeyStage::Retiring(_))).count(),
         "former_records": view.former.len(),
-        "cutoff_days": BTreeSet::from_iter(days),
+        "revocation_notices": view.entries.count(EntryKind::REVOCATION_NOTICE.0),
     })
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use symbolon_core::state::{CredentialKind, CutoffVector, EntryId, EntryKind, View, WrappingKeyId};
+use symbolon_core::state::{CredentialKind, EntryId, View, WrappingKeyId};
 use symbolon_core::time::{Now, Tick, Wall};
 
 use super::credential::{Condition, Credential, RevocationScope};
@@ -23,7 +23,8 @@ use crate::observation::{DiskContinuity, Moment, Observation};
 use crate::plan::Plan;
 
 const DAY_MS: u64 = 86_400_000;
-const CUTOFF_TTL_MS: u64 = 30 * DAY_MS;
+/// Manual: "the old one is dropped 30 days after its last use".
+const WRAPPING_KEY_RETENTION_MS: u64 = 30 * DAY_MS;
 /// Some expiries are rounded to seconds. There is no other leeway: "Each node evaluates expiry by its own clock."
 const ROUNDING_MS: u64 = 1_000;
 /// An idle node notices a corrected clock within this time.
@@ -66,8 +67,6 @@ pub(crate) struct RequestEvent {
     pub began_ms: u64,
     /// The node's wall clock at the beginning and at the end.
     pub wall_ms: Range<u64>,
-    /// The true time at the beginning.
-    calendar_ms: u64,
     /// Whether the node's own clock was right, whatever those of its peers showed.
     pub has_right_clock: bool,
     /// When the caller stopped waiting, while the node may still process the request.
@@ -101,7 +100,6 @@ pub(crate) struct NodeKnowledge {
     /// Whether the node's state shows that the effects of a fault are over. That ends an exception early, but only the
     /// injected faults can begin one.
     trusts_clock: bool,
-    has_purged_cutoffs: bool,
     pub began_ms: u64,
     pub wall_ms: Range<u64>,
     pub received: Vec<DeliveryStatus>,
@@ -161,11 +159,6 @@ pub(crate) struct Model {
     pub has_fixed_peers: bool,
     /// Whether the plan's fault profile delays or loses messages and commits throughout.
     pub has_slow_network: bool,
-    /// Whether a node has extended a cutoff that a peer may have purged: by renewing it, or by merging it with a later
-    /// cutoff of the same subject after it had expired.
-    has_renewals: bool,
-    /// Whether a fault may have kept two nodes apart since the calendar first skipped.
-    was_separated: bool,
     /// The time that connected nodes may take to synchronize.
     pub(super) recovery_ms: u64,
 }
@@ -197,11 +190,6 @@ impl Model {
     /// Updates the record of the injected faults.
     pub(crate) fn record_conditions(&mut self, conditions: &FaultConditions) {
         self.conditions = conditions.clone();
-        let is_apart = |(node, modeled): (usize, &ModeledNode)| {
-            modeled.is_leaving || (0..self.nodes.len()).any(|peer| !conditions.can_communicate(node, peer))
-        };
-        self.was_separated |= !conditions.time_skips.is_empty()
-            && (conditions.is_lossy() || self.nodes.iter().enumerate().any(is_apart));
     }
 
     /// Records a command on a node's host that may revoke these scopes, now or at the node's next start.
@@ -233,12 +221,9 @@ impl Model {
     pub(crate) fn knowledge_at(&self, node: usize, now: Now) -> NodeKnowledge {
         let (received, has_keys) = (self.nodes[node].received.clone(), self.nodes[node].has_keys.clone());
         let view = self.view(node);
-        let is_expired = |(expiry, id, _): (Wall, &EntryId, _)| id.kind == EntryKind::CUTOFF && expiry < now.wall;
-        let has_purged_cutoffs = !view.entries.iter().any(is_expired);
         NodeKnowledge {
             node,
             trusts_clock: !view.readiness.reasons.iter().any(|(reason, _)| reason.starts_with("clock_")),
-            has_purged_cutoffs,
             began_ms: now.tick.0,
             wall_ms: now.wall.0..now.wall.0,
             received,
@@ -254,7 +239,6 @@ impl Model {
             status: EventStatus::Uncertain,
             began_ms: now.tick.0,
             wall_ms: now.wall.0..now.wall.0,
-            calendar_ms: self.conditions.calendar_ms(now.tick.0),
             has_right_clock: false,
             abandoned_ms: None,
             seen: Vec::new(),
@@ -317,8 +301,6 @@ impl Model {
                 view
             }
             Observation::Published { before, after, .. } => {
-                let now = Wall(self.conditions.calendar_ms(at_ms)).max(after.read.wall);
-                self.has_renewals |= renews_cutoff(before, after, now, self.conditions.has_clock_fault_since(0));
                 let state =
                     |view: &View| (view.is_caught_up, Vec::from_iter(view.readiness.reasons.iter().map(|it| it.0)));
                 self.nodes[node].epoch += u64::from(state(before) != state(after));
@@ -350,8 +332,8 @@ impl Model {
             expiry < now && self.nodes.iter().flat_map(|it| &it.view).all(|it| it.entries.expiry(id) < Some(now))
         };
         // After 30 days, a rotated key is dropped, and so is one that a disconnected peer had continued to use.
-        let may_retire =
-            self.conditions.calendar_ms(at_ms).max(view.read.wall.0) > self.conditions.calendar_ms(0) + CUTOFF_TTL_MS;
+        let may_retire = self.conditions.calendar_ms(at_ms).max(view.read.wall.0)
+            > self.conditions.calendar_ms(0) + WRAPPING_KEY_RETENTION_MS;
         // Otherwise a wrapping key must not disappear, but a signing key can before its withdrawal arrives.
         let can_decrypt =
             has_keys[event] && !may_retire || sent.encryption_keys.iter().all(|id| view.wrapping.get(*id).is_some());
@@ -459,22 +441,11 @@ impl Model {
         let (revocation, issuance) = (&self.events[event], &self.events[credential.event]);
         let (was_known, is_known) = (delivery_status(&issuance.seen, event), delivery_status(&at.received, event));
         let is_earlier = event == credential.event || was_known == DeliveryStatus::Yes;
-        if revocation.status == EventStatus::NoEffect || is_known == DeliveryStatus::No {
+        if is_earlier || revocation.status == EventStatus::NoEffect || is_known == DeliveryStatus::No {
             return Some(false);
         }
-        if is_earlier {
-            let is_cutoff = !matches!(extent, RevocationExtent::Accounts(_));
-            return (!is_cutoff || !self.may_outlast_purge(revocation, issuance, at)).then_some(false);
-        }
-        // Only running nodes renew a cutoff.
-        let has_mark = credential.deadline.is_none() && credential.lifetime_s.end * 1000 > CUTOFF_TTL_MS;
-        let may_have_lapsed = !has_mark
-            && self.conditions.calendar_ms(at.began_ms).max(at.wall_ms.end) + ROUNDING_MS
-                > revocation.calendar_ms + CUTOFF_TTL_MS
-            && self.conditions.longest_stop_ms() > 7 * DAY_MS;
         let applies = self.extends_to(revocation, extent, credential.event);
-        let is_in_force =
-            revocation.status == EventStatus::Applied && is_known == DeliveryStatus::Yes && !may_have_lapsed;
+        let is_in_force = revocation.status == EventStatus::Applied && is_known == DeliveryStatus::Yes;
         (applies && is_in_force && was_known == DeliveryStatus::No).then_some(true)
     }
 
@@ -498,24 +469,6 @@ impl Model {
             let is_known = delivery_status(&self.events[issuance].seen, *event) != DeliveryStatus::No;
             self.events[*event].status != EventStatus::NoEffect && (is_known || *event == issuance)
         })
-    }
-
-    /// "A node that reaches no peer, or doubts its clock, can keep a cutoff after its peers have purged it. After more
-    /// than 30 days, that can revoke the user's newer sessions, tokens and links."
-    fn may_outlast_purge(&self, revocation: &RequestEvent, issuance: &RequestEvent, at: &NodeKnowledge) -> bool {
-        let faults = &self.conditions;
-        let expiry_ms = revocation.calendar_ms.min(revocation.wall_ms.start) + CUTOFF_TTL_MS;
-        if issuance.calendar_ms.max(issuance.wall_ms.end) + ROUNDING_MS < expiry_ms {
-            return false;
-        }
-        let is_issuer = at.node == issuance.node && faults.changed_ms() < issuance.began_ms;
-        let has_reached_issuer = faults.can_communicate(at.node, issuance.node)
-            && !faults.is_lossy()
-            && !faults.has_clock_fault_since(revocation.began_ms)
-            && faults.changed_ms() + self.recovery_ms < at.began_ms;
-        // A renewal reaches a connected issuer before it purges the cutoff.
-        let may_miss_renewal = self.has_renewals && (self.was_separated || faults.has_clock_fault_since(0));
-        may_miss_renewal || !(is_issuer || has_reached_issuer || at.has_purged_cutoffs)
     }
 
     /// "A clock that was more than a day fast may have deleted revocations and node invitations." The node fetches
@@ -660,21 +613,4 @@ impl Model {
         });
         (at.received, at.wall_ms.end) = (throughout.collect(), now.wall.0);
     }
-}
-
-/// Whether a node has extended a cutoff, in a way that the documented exception covers.
-fn renews_cutoff(before: &View, after: &View, now: Wall, has_clock_fault: bool) -> bool {
-    let mut cutoffs = after.entries.iter().filter(|(_, id, _)| id.kind == EntryKind::CUTOFF);
-    cutoffs.any(|(expiry, id, value): (Wall, &EntryId, _)| {
-        let Some((former_expiry, former)) = before.entries.expiry(id).zip(before.entries.get(id)) else {
-            return false;
-        };
-        // A node that receives a cutoff has reached a peer, so only a doubtful clock excuses keeping the expired one.
-        let is_received = || {
-            let [old, new] = [former, value].map(|it| CutoffVector::read(it).unwrap_or_default().0);
-            new.iter().any(|(author, number)| after.pinned.contains_key(&author.node) && old.get(author) < number)
-        };
-        former_expiry.0 + DAY_MS < expiry.0
-            && (former == value || former_expiry < now && (has_clock_fault || !is_received()))
-    })
 }

@@ -32,16 +32,15 @@ const RULES: &[Rule] = &[
         remedy: "call `View::may`",
     },
     Rule {
-        patterns: &[
-            ".voids(",
-            "::voids",
-            ".is_revoked_by_cutoff(",
-            "::is_revoked_by_cutoff",
-            ".has_cutoff_after(",
-            "::has_cutoff_after",
+        patterns: &[".has_revocation_since(", ".is_revoked_by(", ".awaits_revocation("],
+        // Acceptances concern a node's keys, and a group's mark only the group's identity.
+        permitted: &[
+            "state/credentials/validity.rs",
+            "state/credentials/stamp.rs",
+            "state/credentials/notice.rs",
+            "state/users/invitation.rs",
+            "replica/readiness/recovery.rs",
         ],
-        // Recovery compares acceptances, which concern the node's keys and not a credential.
-        permitted: &["state/credentials/validity.rs", "replica/readiness/recovery.rs"],
         remedy: VALIDATION_REMEDY,
     },
     Rule {
@@ -69,11 +68,8 @@ const RULES: &[Rule] = &[
     },
     Rule {
         patterns: &[
-            "Change::cut_off",
-            "::end_app_passwords",
-            "::end_all_api_tokens",
-            "::mark_cell(",
-            "::reset_cell(),",
+            "Change::mark(",
+            "Change::mark)",
             "deny(status::API_TOKENS",
             "deny(status::APP_PASSWORDS",
             "deny(status::INVITATIONS",
@@ -83,24 +79,8 @@ const RULES: &[Rule] = &[
         remedy: REVOCATION_REMEDY,
     },
     Rule {
-        patterns: &[
-            "Change::CutOff",
-            ".write_own_cutoff(",
-            ".cut_off_for_request(",
-            "Names::one(",
-            "CutoffVector::one(",
-            "CutoffVector::singleton(",
-        ],
-        // Authorization only classifies changes, and a join may saturate a cutoff.
-        permitted: &[
-            "state/store/entry.rs",
-            "admin/authorize.rs",
-            "request/revoke.rs",
-            "request/classify.rs",
-            "request/change.rs",
-            "replica/requests/revoke.rs",
-            "replica/requests/decide.rs",
-        ],
+        patterns: &[".write_mark(", "RevocationMark::value("],
+        permitted: &["request/revoke.rs", "replica/requests/revoke.rs", "replica/requests/decide.rs"],
         remedy: REVOCATION_REMEDY,
     },
 ];
@@ -143,7 +123,8 @@ fn nothing_bypasses_the_validator_or_revoke() {
 
 #[test]
 fn a_bypass_is_found() {
-    let code = "// view.voids(a, b)\nview.voids(a, b);\nChange::deny(\n    status::API_TOKENS, id);\n";
+    let code =
+        "// view.is_revoked_by(a, b)\nview.is_revoked_by(a, b);\nChange::deny(\n    status::API_TOKENS, id);\n";
     let found_in = |path| lines(&find_bypasses(&[Source::new(path, code)]));
     assert_eq!(found_in("core/src/apps/new.rs"), [2, 3]);
     assert_eq!(found_in("node/server/src/state/credentials/validity.rs"), [2, 3]);

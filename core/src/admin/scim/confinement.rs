@@ -5,8 +5,8 @@ use crate::admin::authorize::permissions_for;
 use crate::request::{Change, is_revocation};
 use crate::state::{
     Alias, AliasOwner, ApiToken, AppRule, CellId, CollectionValue, Group, Membership, Namespace, Permission,
-    PossibleLeaver, Profile, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, SubjectOwner, TokenDenial, Value, View,
-    status,
+    PossibleLeaver, Profile, RevocationMark, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, SubjectOwner,
+    TokenDenial, Value, View, status,
 };
 
 struct Confinement<'a> {
@@ -111,6 +111,7 @@ impl Confinement<'_> {
             ScimMark::COLLECTION
             | AliasOwner::COLLECTION
             | SubjectOwner::COLLECTION
+            | RevocationMark::COLLECTION
             | status::APP_PASSWORDS
             | status::API_TOKENS => return Ok(false),
             other if is_removal || other == ApiToken::COLLECTION && !needs_grant() => return Ok(false),

@@ -6,7 +6,7 @@ use std::sync::{PoisonError, RwLock};
 
 use super::identity::RemoteUser;
 use crate::request::Context;
-use crate::state::{CredentialKind, Requirements, Revocable, SiteOrigin, Validity};
+use crate::state::{Requirements, Revocable, SiteOrigin, Validity};
 use crate::time::Wall;
 
 /// The maximum number of cached cookies. Further ones are validated at every check.
@@ -35,9 +35,7 @@ struct CachedCookie {
 }
 
 impl Revocable for CachedCookie {
-    const KIND: CredentialKind = CredentialKind::SiteCookie;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         require.unexpired(self.expires)
     }
 }

@@ -11,7 +11,7 @@ use super::request::{Headers, ProxyRequest};
 use crate::login::{Session, SiteBinding, SiteSession};
 use crate::oauth::{Form, SiteAttempt};
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Question};
-use crate::state::{AppListing, KnownCutoffs, SiteOrigin, list_entry_expiry, list_entry_id};
+use crate::state::{AppListing, RevocationStamp, SiteOrigin, list_entry_expiry, list_entry_id};
 use crate::uri;
 
 /// The issuer's page that asks a user to open a link again, because it was too long to keep during the sign-in.
@@ -172,9 +172,9 @@ impl Question for RecordSiteSignIn {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<()> {
-        let SiteSession { session, app_cutoffs, .. } = &self.site_session;
+        let SiteSession { session, app_stamp, .. } = &self.site_session;
         let record = AppListing { client: &self.app, sid: session.sid, ..AppListing::default() };
-        let known = KnownCutoffs([&session.known.0[..], &app_cutoffs.0].concat());
+        let known = RevocationStamp([&session.known.0[..], &app_stamp.0].concat());
         let (entry, value) = (list_entry_id(session.sub), record.write(on.now.wall, session.expires, &known));
         let change = Change::InsertEntry { entry, value, expiry: list_entry_expiry(session.expires), owner: None };
         Outcome::Done { answer: (), changes: vec![change] }

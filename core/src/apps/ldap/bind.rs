@@ -16,8 +16,8 @@ use crate::oauth::secret_matches;
 use crate::request::{Context, Decision, DecisionResult, EarlyExit};
 use crate::state::name::normalize_name;
 use crate::state::{
-    AppProtocol, Client, CredentialKind, CredentialRejection, CutoffSubject, DataKey, DenialReason, Group,
-    KnownCutoffs, KnownWrites, Namespace, Requirements, Revocable, RevocationMark, Sub, Validity, View,
+    AppProtocol, Client, CredentialRejection, DataKey, DenialReason, Group, Namespace, Requirements, Revocable,
+    RevocationMark, RevocationStamp, Sub, Validity, View,
 };
 use crate::time::Wall;
 
@@ -57,8 +57,7 @@ enum BindProof {
     AccountPassword {
         user: Arc<str>,
         sub: Sub,
-        cutoffs: KnownCutoffs,
-        marks: Vec<KnownWrites>,
+        stamp: RevocationStamp,
     },
 }
 
@@ -127,9 +126,8 @@ impl Bind {
             // Peers are asked as after a wrong password, so that the time does not reveal that this one is correct.
             FirstFactorResult::Half(_) => return Err(needs_app_password()),
         };
-        let cutoffs = on.state.cutoffs(&CutoffSubject::of_access(&user, app));
-        let marks = on.state.snapshot_marks(&RevocationMark::for_user_and_app(&user, app));
-        Ok((BindProof::AccountPassword { user, sub, cutoffs, marks }, changes))
+        let stamp = on.state.stamp(&RevocationMark::of_access(&user, app));
+        Ok((BindProof::AccountPassword { user, sub, stamp }, changes))
     }
 }
 
@@ -203,13 +201,10 @@ impl Decision for ConfirmBind {
 }
 
 impl Revocable for Binding {
-    const KIND: CredentialKind = CredentialKind::LdapBinding;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         // The other proofs are presented again for each operation.
-        let BindProof::AccountPassword { user, sub, cutoffs, marks } = &self.proof else { return Ok(()) };
-        require.unchanged_marks(&RevocationMark::for_user_and_app(user, &self.app), marks)?;
-        require.no_new_cutoffs(&CutoffSubject::of_access(user, &self.app), cutoffs)?;
+        let BindProof::AccountPassword { user, sub, stamp } = &self.proof else { return Ok(()) };
+        require.unrevoked(&RevocationMark::of_access(user, &self.app), stamp)?;
         require.enabled_user(user, *sub)
     }
 }

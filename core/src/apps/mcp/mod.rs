@@ -47,7 +47,7 @@ pub(super) fn prepare_app(
         return Ok((client, vec![Change::put(id, &McpServerMark {})?]));
     };
     keep_strictest_limits(view, id, &mut client, stored);
-    // Without the cutoff, the grants for the former URL would work again if it were restored.
+    // Without the revocation, the grants for the former URL would work again if it were restored.
     let revocations = || [Change::revoke(Revocation::App(id), view), revoke_resource_tokens(view, stored)].concat();
     Ok((client, if is_new_url { revocations() } else { Vec::new() }))
 }

@@ -14,7 +14,8 @@ use crate::login::{OpenSession, Session, SessionFault};
 use crate::oauth::{Authorization, Authorize, Form, SamlHandover};
 use crate::request::{Change, Context, Outcome, Question};
 use crate::state::{
-    Activity, AppListing, AppProtocol, Consent, DenialReason, SamlCertificate, View, list_entry_expiry, list_entry_id,
+    Activity, AppListing, AppProtocol, DenialReason, RevocationMark, SamlCertificate, View, list_entry_expiry,
+    list_entry_id,
 };
 
 /// Continues the sign-in that [`super::AcceptRequest`] started.
@@ -199,7 +200,7 @@ impl SignOnAttempt<'_> {
 fn record_app_session(on: &Context<'_>, app: &str, session: &Session) -> Change {
     let listing = AppListing { client: app, sid: session.sid, ..AppListing::default() };
     let value =
-        listing.write(on.now.wall, session.expires, &on.state.cutoffs(&Consent::cutoff_subjects(&session.user, app)));
+        listing.write(on.now.wall, session.expires, &on.state.stamp(&RevocationMark::of_access(&session.user, app)));
     Change::InsertEntry {
         entry: list_entry_id(session.sub),
         value,

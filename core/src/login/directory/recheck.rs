@@ -4,7 +4,7 @@
 //! A recheck has two phases. [`Recheck`] scans all directory users in batches, and writes nothing. Each user who
 //! seems to need a change is then looked up again, as at a sign-in, and [`RecheckUser`] acts on that second response.
 //!
-//! It writes a cutoff instead of a denial: every sign-in consults the directory anyway, so a restored account needs no
+//! It revokes the user instead of disabling them: every sign-in consults the directory anyway, so a restored account needs no
 //! administrator. A separate cell records the revocation until the next successful lookup, so that it is not repeated.
 
 use std::collections::BTreeMap;
@@ -262,7 +262,7 @@ impl Question for RecheckUser {
 }
 
 /// The change that removes the record of a revocation, if there is one, when the directory confirms the account again.
-/// The cutoff stays, so nothing that was revoked becomes valid.
+/// The revocation mark stays, so nothing that was revoked becomes valid.
 pub(in crate::login) fn clear_revocation(state: &View, directory: &Upstream, subject: &str) -> Option<Change> {
     let id = revocation_id(directory, subject);
     state.value(UpstreamIdentity::COLLECTION, &id).map(|_| Change::remove::<UpstreamIdentity>(&id))

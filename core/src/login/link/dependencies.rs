@@ -8,17 +8,17 @@ use super::{LinkCreator, LinkFault, LinkPayload};
 use crate::login::exposure::CredentialChannel;
 use crate::request::EarlyExit;
 use crate::state::{
-    CredentialKind, CredentialRejection, CutoffSubject, CutoffVector, DataKey, KnownCutoffs, Permission,
-    Requirements, Revocable, Validity, View,
+    CredentialRejection, DataKey, Permission, Requirements, Revocable, RevocationMark, RevocationStamp, Validity,
+    View, WriteVector,
 };
 
 /// The state of a link's dependencies when it was created.
 #[derive(Clone, Encode, Decode)]
 pub(super) struct LinkDependencies {
-    /// The known cutoffs of the mailbox and of the creator. Each is empty if the link does not depend on it.
+    /// The stamp for [`LinkPayload::revocation_marks`]. Each part is empty if the link does not depend on it.
     #[n(0)]
-    cutoffs: [ByteVec; 2],
-    /// The writes that made the creator an administrator or a help desk member, in the encoding of [`CutoffVector`].
+    stamp: [ByteVec; 2],
+    /// The writes that made the creator an administrator or a help desk member, in the encoding of [`WriteVector`].
     #[n(1)]
     creator_role_writes: ByteVec,
     /// The ID of the API token with which the link was created.
@@ -32,10 +32,9 @@ pub(super) struct LinkDependencies {
 impl LinkDependencies {
     /// The current state of everything on which this link depends.
     pub(crate) fn for_payload(view: &View, payload: &LinkPayload) -> LinkDependencies {
-        let known = |subject: Option<CutoffSubject<'_>>| {
-            view.cutoffs(subject.as_slice()).0.first().map(CutoffVector::to_bytes).unwrap_or_default().into()
-        };
-        let mut role = CutoffVector::default();
+        let known =
+            |mark: Option<RevocationMark<'_>>| mark.map_or_else(|| Vec::new().into(), |it| view.encoded_stamp(it));
+        let mut role = WriteVector::default();
         if let LinkCreator::User { user, .. } = &payload.creator {
             let group = if view.is_admin(user) { view.admin_group() } else { view.helper_group() };
             for dot in view.membership_writes(user, group) {
@@ -44,7 +43,7 @@ impl LinkDependencies {
         }
         let by_exposed_mail = (payload.mailed_to.is_some() && view.lesser_role_may_read_mail()).then_some(true);
         LinkDependencies {
-            cutoffs: payload.cutoff_subjects().map(known),
+            stamp: payload.revocation_marks().map(known),
             creator_role_writes: role.to_bytes().into(),
             api_token: None,
             sent_by_untrusted_mail: by_exposed_mail,
@@ -53,32 +52,23 @@ impl LinkDependencies {
 }
 
 impl Revocable for LinkPayload {
-    const KIND: CredentialKind = CredentialKind::Link;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         require.unexpired(self.expires_at())?;
-        require.no_new_cutoffs(&CutoffSubject::of_user(&self.user), &self.known_cutoffs())?;
+        require.unrevoked(&RevocationMark::of_user(&self.user), &self.stamp())?;
         require.enabled_user(&self.user, self.sub)?;
         let recorded = self.dependencies.as_ref();
-        if let [Some(mailbox), _] = self.cutoff_subjects() {
+        // The link may have been sent to a former address, or come from a stolen session.
+        for (index, mark) in self.revocation_marks().into_iter().enumerate() {
             match recorded {
-                Some(recorded) => {
-                    require.no_new_cutoffs(&[mailbox], &KnownCutoffs::from_bytes(&recorded.cutoffs[0]))?
-                }
-                // Links from older builds record no cutoffs, so their creation time is compared instead.
-                None => require.no_cutoff_since(&[mailbox], self.created)?,
+                Some(it) => require.unrevoked(mark.as_slice(), &RevocationStamp::from_bytes(&it.stamp[index]))?,
+                // Links from older builds have no stamp for these marks, so their creation time is compared instead.
+                None => require.no_revocation_since(mark.as_slice(), self.created)?,
             }
         }
         if let Some(id) = self.api_token() {
             require.creator_token_not_revoked(id)?;
         }
         let LinkCreator::User { user, sub } = &self.creator else { return Ok(()) };
-        // The link may come from a stolen session.
-        require.creator_sessions_not_revoked(
-            user,
-            recorded.map(|recorded| &recorded.cutoffs[1][..]),
-            self.created,
-        )?;
         require.enabled_user(user, *sub).map_err(|_| CredentialRejection::CreatorChanged)?;
         recorded.map_or(Ok(()), |recorded| require.creator_keeps_role(user, &recorded.creator_role_writes))
     }
@@ -86,13 +76,13 @@ impl Revocable for LinkPayload {
 
 impl LinkPayload {
     /// The mailbox and the creator, if the link depends on them.
-    fn cutoff_subjects(&self) -> [Option<CutoffSubject<'_>>; 2] {
+    fn revocation_marks(&self) -> [Option<RevocationMark<'_>>; 2] {
         let is_mailed = self.mailed_to.is_some() || matches!(self.creator, LinkCreator::SelfService);
         let creator = match &self.creator {
-            LinkCreator::User { user, .. } => Some(CutoffSubject::User(user)),
+            LinkCreator::User { user, .. } => Some(RevocationMark::Creator(user)),
             LinkCreator::Operator | LinkCreator::SelfService => None,
         };
-        [is_mailed.then_some(CutoffSubject::Mailbox(&self.user)), creator]
+        [is_mailed.then_some(RevocationMark::Mailbox(&self.user)), creator]
     }
 
     /// The ID of the API token with which the link was created.
@@ -106,7 +96,7 @@ impl LinkPayload {
         if !view.may_email_links(&self.user) {
             return Err(LinkFault::Void.into());
         }
-        // Older builds change an address without writing a cutoff, so the address itself is compared as well.
+        // Older builds change an address without a revocation, so the address itself is compared as well.
         let is_current = view.user(&self.user).is_some_and(|user| {
             let is_trusted = match self.creator {
                 LinkCreator::SelfService => user.profile.email_verified == Some(true),

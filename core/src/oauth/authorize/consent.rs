@@ -15,7 +15,7 @@ use crate::compact::CollectTree;
 use crate::login::{OpenSession, Session};
 use crate::oauth::authorization_details;
 use crate::request::{Change, Context, EarlyExit, Outcome, Question, Revocation, SubjectParts};
-use crate::state::{Client, Consent, DataKey, MissingData, RevocationMark, Scope, WriteKind};
+use crate::state::{Client, Consent, DataKey, MissingData, RevocationMark, Scope, StatusMark, WriteKind};
 
 /// What the consent page shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -193,8 +193,8 @@ fn store_consent(
 ) -> Option<Vec<Change>> {
     let (user, key) = (session.user.as_str(), &*redirect.key);
     let mut consent = Consent {
-        known: on.state.cutoffs(&Consent::cutoff_subjects(user, key)).to_text(),
-        marks: Some(on.state.snapshot_marks(&RevocationMark::for_user_and_app(user, key))),
+        known: on.state.stamp(&RevocationMark::of_access(user, key)).to_text(),
+        marks: Some(on.state.snapshot_statuses(&StatusMark::of_access(user, key))),
         given: on.now.wall,
         sub: Some(session.sub),
         client_name: (!redirect.is_stored_client()).then(|| {

@@ -51,7 +51,7 @@ pub struct App {
 /// The redirect URI of one request, and its response mode.
 pub(super) struct Redirect<'a> {
     pub id: &'a str,
-    /// The client's name in consents and cutoffs: its ID if it is stored, and otherwise a hash of the ID.
+    /// The client's name in consents and revocations: its ID if it is stored, and otherwise a hash of the ID.
     pub key: Cow<'a, str>,
     pub client: Cow<'a, Client>,
     /// Whether errors are sent to the redirect URI. For a URI that anyone can register, that would make this endpoint

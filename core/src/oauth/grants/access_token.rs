@@ -27,7 +27,9 @@ use crate::compact::CompactSort;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Message;
 use crate::request::EarlyExit;
-use crate::state::{ClaimTarget, Client, CutoffSubject, GrantId, JwsSigner, KnownCutoffs, MAX_ACCESS_TTL_S, View};
+use crate::state::{
+    ClaimTarget, Client, GrantId, JwsSigner, MAX_ACCESS_TTL_S, RevocationMark, RevocationStamp, View,
+};
 use crate::uri;
 
 /// The maximum number of targets (`resource`, `audience`) in one request.
@@ -79,8 +81,8 @@ pub(super) enum TokenSubject<'a> {
     Service {
         /// Its subject.
         sub: &'a str,
-        /// The cutoffs that the new token lists as known, so that they do not revoke it.
-        known: &'a KnownCutoffs,
+        /// The new token's stamp.
+        known: &'a RevocationStamp,
     },
     /// A user, under a grant.
     User {
@@ -92,8 +94,8 @@ pub(super) enum TokenSubject<'a> {
         sub: &'a str,
         /// The grant.
         grant: GrantId,
-        /// The cutoffs that were known when the user signed in.
-        known: &'a KnownCutoffs,
+        /// The stamp of the user's sign-in.
+        known: &'a RevocationStamp,
         /// The authorization details of the grant (RFC 9396).
         details: &'a [Value],
     },
@@ -247,7 +249,7 @@ pub(super) fn issue_for_mcp(
     let limit_s =
         if caller.client.grants.contains("refresh_token") { u64::MAX } else { token_ttl_s(on.state, caller.client) };
     let expires_in = token_ttl_s(on.state, server).min(limit_s);
-    // As the token's origin, the server's deletion and cutoffs end it.
+    // As the token's origin, the server's deletion and revocations end it.
     issue_with_limits(
         request,
         owner,
@@ -283,8 +285,8 @@ pub(super) fn issue_with_limits(
     let scope = scope.and_then(|scope| limit_to_server_scopes(view, aud.names(), owner.mcp_server_records(), scope));
     let (sub, known, grant, user) = match owner {
         TokenSubject::Client => {
-            // The token lists the revocation markers that exist now, so that only later ones revoke it.
-            let known = view.cutoffs(&[CutoffSubject::Everybody, CutoffSubject::Client(&caller.id)]);
+            // The token lists the revocations that exist now, so that only later ones revoke it.
+            let known = view.stamp(&[RevocationMark::Cluster, RevocationMark::App(&caller.id)]);
             (view.service_subject(caller.client).unwrap_or(&caller.id), known, None, None)
         }
         TokenSubject::Service { sub, known } => (*sub, (*known).clone(), None, None),
@@ -305,7 +307,7 @@ pub(super) fn issue_with_limits(
         nbf: None,
         jti: URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<16>()),
         scope,
-        cut: cutoffs_claim(&known),
+        cut: stamp_claim(&known),
         grant,
         person: None,
         act,
@@ -394,8 +396,8 @@ fn json_bytes(value: &impl Serialize) -> usize {
     serde_json::to_vec(value).expect("claims are valid JSON").len()
 }
 
-/// The cutoffs that were known when the token was issued, as a claim; most tokens have none.
-fn cutoffs_claim(known: &KnownCutoffs) -> Option<String> {
+/// The stamp as a claim; most tokens have none.
+fn stamp_claim(known: &RevocationStamp) -> Option<String> {
     (!known.is_empty()).then(|| known.to_text())
 }
 

@@ -15,7 +15,7 @@ use super::{Grant, GrantRequest, access_token, refresh_token};
 use crate::fault::Message;
 use crate::mutants::mutate;
 use crate::request::{ArbiterReply, ArbiterRequest, Change, DecisionResult, EarlyExit, Work};
-use crate::state::{ClaimStatus, CodeClaim, CutoffSubject, EntryValue, GrantId, View};
+use crate::state::{ClaimStatus, CodeClaim, EntryValue, GrantId, RevocationMark, View};
 use crate::time::Wall;
 
 /// This grant's entry in the grant table.
@@ -224,7 +224,7 @@ fn record_redemption(request: &GrantRequest<'_>, code: &CodePayload, value: Entr
         entry: GrantId(code.grant).entry(),
         value,
         expiry,
-        owner: Some(CutoffSubject::User(&code.sign_in.user).entry()),
+        owner: Some(RevocationMark::User(&code.sign_in.user).cell()),
     }
 }
 

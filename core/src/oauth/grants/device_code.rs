@@ -12,7 +12,7 @@ use super::sign_in::SignIn;
 use super::{Grant, GrantRequest, refresh_token};
 use crate::codec;
 use crate::request::{Change, DecisionResult, EarlyExit};
-use crate::state::{CutoffSubject, DeviceRequest, EntryId, EntryKind, EntryValue, GrantId, REDEMPTION_BYTES};
+use crate::state::{DeviceRequest, EntryId, EntryKind, EntryValue, GrantId, REDEMPTION_BYTES, RevocationMark};
 use crate::time::Wall;
 
 /// This grant's entry in the grant table.
@@ -113,7 +113,7 @@ fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAu
         entry: grant.entry(),
         value: EntryValue::new(&redemption),
         expiry: refresh_token::last_token_expiry(&sign_in),
-        owner: Some(CutoffSubject::User(&sign_in.user).entry()),
+        owner: Some(RevocationMark::User(&sign_in.user).cell()),
     };
     let mut changes = Vec::from_iter(issued.refresh_token.is_some().then(record));
     changes.push(record_connected_app(on, &caller.id, caller.client, &sign_in, TokenSource::DeviceCode));

@@ -23,8 +23,8 @@ use crate::login::sign_out::sign_out;
 use crate::mutants::mutate;
 use crate::request::{Change, Context, DecisionResult, EarlyExit};
 use crate::state::{
-    CredentialKind, CredentialRejection, CutoffSubject, DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES,
-    RefreshRotation, Requirements, Revocable, TAG_BYTES, Validity,
+    CredentialRejection, DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, RefreshRotation, Requirements,
+    Revocable, RevocationMark, TAG_BYTES, Validity,
 };
 use crate::time::Wall;
 
@@ -74,9 +74,7 @@ struct RefreshPayload {
 }
 
 impl Revocable for RefreshPayload {
-    const KIND: CredentialKind = CredentialKind::Grant;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         require.unrevoked_grant(GrantId(self.grant))?;
         require.unexpired(self.issued.after(IDLE_TTL))
     }
@@ -241,7 +239,7 @@ fn mark_used(on: &Context<'_>, refresh: &RefreshPayload) -> Result<Vec<Change>, 
     let (grant, now) = (GrantId(refresh.grant), on.now.wall);
     let RefreshPayload { rotation_index: index, tag, sign_in, .. } = refresh;
     mutate!(RefreshNeverSpent, { return Ok(Vec::new()) });
-    let (owner, expiry) = (Some(CutoffSubject::User(&sign_in.user).entry()), last_token_expiry(sign_in));
+    let (owner, expiry) = (Some(RevocationMark::User(&sign_in.user).cell()), last_token_expiry(sign_in));
     let is_retry = |when: Wall| now <= when.after(RETRY_WINDOW);
     match on.state.rotation(grant) {
         Some(last) if last.index == *index && last.tag == *tag && is_retry(last.when) => Ok(Vec::new()),
@@ -322,7 +320,7 @@ pub(in crate::oauth) fn end_grant(
 }
 
 fn grant_revocation(grant: GrantId, sign_in: &SignIn) -> Change {
-    let owner = Some(CutoffSubject::User(&sign_in.user).entry());
+    let owner = Some(RevocationMark::User(&sign_in.user).cell());
     Change::InsertEntry {
         entry: grant.entry(),
         value: GrantId::revoked_value(),

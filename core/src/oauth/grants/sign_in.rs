@@ -22,8 +22,8 @@ use crate::login::Session;
 use crate::login::session::amr;
 use crate::request::{Context, EarlyExit};
 use crate::state::{
-    ClaimTarget, Client, CredentialKind, CredentialRejection, CutoffSubject, DataKey, EntryId, GrantId, KnownCutoffs,
-    Requirements, Revocable, Sub, Validity, View,
+    ClaimTarget, Client, CredentialRejection, DataKey, EntryId, GrantId, Requirements, Revocable, RevocationMark,
+    RevocationStamp, Sub, Validity, View,
 };
 use crate::time::Wall;
 
@@ -44,10 +44,9 @@ pub(in crate::oauth) struct SignIn {
     pub expires: Wall,
     #[n(5)]
     pub scope: String,
-    /// The cutoffs that were known at sign-in, in this order: the cluster's, the client's, the user's, and those of
-    /// the client's access to the user.
+    /// The stamp for [`RevocationMark::of_access`], as text.
     #[n(6)]
-    pub encoded_cutoffs: String,
+    pub encoded_stamp: String,
     /// Claims that the app asked for by name.
     #[n(7)]
     pub claims: RequestedClaims,
@@ -68,7 +67,7 @@ pub(in crate::oauth) struct SignIn {
     /// The MCP servers in the audience of an ordinary app.
     #[n(12)]
     pub mcp_servers: Option<Vec<McpServerRecord>>,
-    /// Present if the tokens are for an MCP server. The server's cutoffs then follow the others in `encoded_cutoffs`.
+    /// Present if the tokens are for an MCP server. The server's marks then follow the others in the stamp.
     #[n(90)]
     pub mcp: Option<McpGrant>,
 }
@@ -122,22 +121,20 @@ fn session_ended_error() -> OAuthError {
 
 /// A sign-in with the key of its client.
 impl Revocable for (&str, &SignIn) {
-    const KIND: CredentialKind = CredentialKind::Grant;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         let (client, sign_in) = *self;
-        let (user, known) = (&sign_in.user, sign_in.known_cutoffs());
+        let (user, known) = (&sign_in.user, sign_in.stamp());
         require.enabled_user(user, sign_in.sub)?;
         require.unexpired(sign_in.expires)?;
         if let Some(mcp) = &sign_in.mcp {
-            require.no_new_cutoffs(&mcp.cutoff_subjects(user), &known.for_original_client())?;
+            require.unrevoked(&mcp.revocation_marks(user), &known.for_original_client())?;
         }
-        let subjects = &CutoffSubject::of_access(user, client);
+        let subjects = &RevocationMark::of_access(user, client);
         // An app with the scope `offline_access` outlives the session.
         if sign_in.scope.split(' ').any(|name| name == OFFLINE_ACCESS) {
-            return require.no_new_cutoffs(subjects, &known);
+            return require.unrevoked(subjects, &known);
         }
-        require.no_new_cutoffs(subjects, &known)?;
+        require.unrevoked(subjects, &known)?;
         require.not_revoked(EntryId::session(sign_in.sid))
     }
 }
@@ -149,10 +146,10 @@ impl SignIn {
             .state
             .get::<Client>(client)
             .and_then(|app| build_server_records(on.state, &session.user, &app.audience, &[]));
-        // The session may list a cutoff that this node has not received yet.
+        // The session may list a revocation that this node has not received yet.
         let [cluster, user] = [0, 1].map(|index| session.known.0.get(index).cloned().unwrap_or_default());
-        let [client, access] = [CutoffSubject::Client(client), CutoffSubject::Access { user: &session.user, client }]
-            .map(|subject| on.state.cutoffs(&[subject]).0);
+        let [client, access] = [RevocationMark::App(client), RevocationMark::Access { user: &session.user, client }]
+            .map(|subject| on.state.stamp(&[subject]).0);
         SignIn {
             user: session.user.clone(),
             sub: session.sub,
@@ -160,7 +157,7 @@ impl SignIn {
             authenticated: session.authenticated,
             expires: session.expires,
             scope,
-            encoded_cutoffs: KnownCutoffs([vec![cluster], client, vec![user], access].concat()).to_text(),
+            encoded_stamp: RevocationStamp([vec![cluster], client, vec![user], access].concat()).to_text(),
             claims: RequestedClaims::default(),
             resources: Vec::new(),
             amr: session.amr.clone(),
@@ -174,11 +171,11 @@ impl SignIn {
     /// This sign-in, for an MCP server if there is one.
     pub(crate) fn for_mcp(self, view: &View, mcp: Option<&McpGrant>) -> SignIn {
         let Some(mcp) = mcp else { return self };
-        let known = KnownCutoffs([self.known_cutoffs().0, view.cutoffs(&mcp.cutoff_subjects(&self.user)).0].concat());
-        SignIn { encoded_cutoffs: known.to_text(), mcp: Some(mcp.clone()), ..self }
+        let known = RevocationStamp([self.stamp().0, view.stamp(&mcp.revocation_marks(&self.user)).0].concat());
+        SignIn { encoded_stamp: known.to_text(), mcp: Some(mcp.clone()), ..self }
     }
 
-    /// The name of the client in consents, cutoffs and lists.
+    /// The name of the client in consents, revocations and lists.
     pub(crate) fn client_key<'a>(&'a self, client_id: &'a str) -> &'a str {
         self.mcp.as_ref().map_or(client_id, |mcp| &mcp.client_key)
     }
@@ -238,6 +235,9 @@ impl SignIn {
         if self.mcp.is_some() || all.iter().all(is_valid) {
             return Ok(self.resources.clone());
         }
+        if all.iter().any(|name| access.check(request.on, name) == Err(CredentialRejection::Unavailable)) {
+            return Err(OAuthError::not_ready());
+        }
         let remaining: Vec<String> = all.iter().filter(|name| is_valid(name)).cloned().collect();
         // An empty list would stand for all resources of the client.
         if remaining.is_empty() { Err(mcp_denied_error()) } else { Ok(remaining) }
@@ -255,7 +255,7 @@ impl SignIn {
         scope: &str,
         nonce: Option<&str>,
     ) -> Result<GrantedTokens, EarlyExit<OAuthError>> {
-        let (view, known) = (request.on.state, self.known_cutoffs());
+        let (view, known) = (request.on.state, self.stamp());
         // An MCP server gets the same `sub` for a user, whichever client they use.
         let server = self.mcp_server(view)?;
         let (id, client) = server.unwrap_or((&*request.caller.id, request.caller.client));
@@ -319,8 +319,8 @@ impl SignIn {
         issued.refresh_envelope = request.client_request.map(|_| RefreshEnvelope { claims, expires_s });
     }
 
-    fn known_cutoffs(&self) -> KnownCutoffs {
-        KnownCutoffs::parse(&self.encoded_cutoffs).unwrap_or_default()
+    fn stamp(&self) -> RevocationStamp {
+        RevocationStamp::parse(&self.encoded_stamp).unwrap_or_default()
     }
 
     fn default_id_claims(&self, request: &GrantRequest<'_>, scope: &str) -> Map<String, Value> {

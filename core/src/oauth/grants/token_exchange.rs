@@ -11,7 +11,7 @@ use super::super::{AccessTokenClaims, ActClaim, OAuthError, jwt};
 use super::access_token::{self, AudienceRef, TokenLimits, TokenSubject};
 use super::{Grant, GrantRequest};
 use crate::request::{DecisionResult, EarlyExit};
-use crate::state::{CutoffSubject, DataKey, ExchangeRule, GrantId, KnownCutoffs, Scope};
+use crate::state::{DataKey, ExchangeRule, GrantId, RevocationMark, RevocationStamp, Scope};
 
 /// This grant's entry in the grant table.
 pub(super) const GRANT: Grant = Grant {
@@ -55,7 +55,7 @@ fn exchange_token(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, O
     if let Some(user) = &subject.user {
         check_user_access(request, user, &limits.aud)?;
     }
-    let (known, AcceptedToken { claims, user }) = (known_cutoffs(request, &subject), &subject);
+    let (known, AcceptedToken { claims, user }) = (stamp(request, &subject), &subject);
     // Claims that the first app asked for by name are not for other services.
     let user = user.clone().map(|user| TokenUser { userinfo_claims: Vec::new(), ..user });
     let owner = match (&user, claims.grant.as_deref().and_then(jwt::decode_exact)) {
@@ -175,20 +175,20 @@ fn act_claim(actor: Option<AcceptedToken>, subject: &AccessTokenClaims) -> Resul
     Ok(Some(ActClaim { sub: actor.claims.sub, act: before.map(Box::new) }))
 }
 
-/// Returns the cutoffs that the new token lists as known. Those of the cluster, the user and the first client come
-/// from the subject token. Those of the calling client and of its access to the user come from this node.
-fn known_cutoffs(request: &GrantRequest<'_>, subject: &AcceptedToken) -> KnownCutoffs {
+/// Returns the stamp of the new token. The parts for the cluster, the user and the first client come from the subject
+/// token. Those for the calling client and its access to the user come from this node.
+fn stamp(request: &GrantRequest<'_>, subject: &AcceptedToken) -> RevocationStamp {
     let AcceptedToken { claims, user: token_user } = subject;
-    let inherited = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
+    let inherited = claims.cut.as_deref().and_then(RevocationStamp::parse).unwrap_or_default();
     let [cluster, client, user, access] =
         [0, 1, 2, 3].map(|index| inherited.0.get(index).cloned().unwrap_or_default());
     let origin = if claims.origin.is_some() { inherited.for_original_client().0 } else { vec![client, access] };
     let own = &*request.caller.id;
-    let now = |subject| request.on.state.cutoffs(&[subject]).0;
+    let now = |subject| request.on.state.stamp(&[subject]).0;
     let token_user =
-        token_user.as_ref().map(|token_user| CutoffSubject::Access { user: &token_user.name, client: own });
+        token_user.as_ref().map(|token_user| RevocationMark::Access { user: &token_user.name, client: own });
     let access = token_user.map_or(vec![Default::default()], now);
-    KnownCutoffs([vec![cluster], now(CutoffSubject::Client(own)), vec![user], access, origin].concat())
+    RevocationStamp([vec![cluster], now(RevocationMark::App(own)), vec![user], access, origin].concat())
 }
 
 /// An unusable subject token or actor token is always an `invalid_request` (section 2.2.2).

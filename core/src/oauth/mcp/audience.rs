@@ -7,7 +7,7 @@ use super::is_reserved_scope;
 use crate::compact::CompactSort;
 use crate::request::Context;
 use crate::state::{
-    Client, CollectionValue, CredentialKind, CutoffSubject, KnownCutoffs, Requirements, Revocable, Validity, View,
+    Client, CollectionValue, Requirements, Revocable, RevocationMark, RevocationStamp, Validity, View,
     canonical_mcp_resource, status,
 };
 use crate::time::Wall;
@@ -21,12 +21,12 @@ pub(in crate::oauth) struct McpServerRecord {
     /// A hash of the audience that named the server.
     #[n(0)]
     audience_hash: u64,
-    /// The server's app ID. Empty if the URL had no server; the URL's own cutoffs then apply.
+    /// The server's app ID. Empty if the URL had no server; the URL's own marks then apply.
     #[n(1)]
     server: String,
-    /// The known cutoffs of the server, and of its access to the user.
+    /// The stamp for the server, and for its access to the user.
     #[n(2)]
-    known_cutoffs: String,
+    stamp: String,
     /// Whether the server listed any scopes.
     #[n(3)]
     has_scopes: bool,
@@ -66,7 +66,7 @@ fn records_for_audience<'a>(
 }
 
 /// The records for a new grant or token; `None` if its audience contains no URL. Those of the grant from which it
-/// derives take precedence, because they may list cutoffs that this node has not received.
+/// derives take precedence, because they may list revocations that this node has not received.
 pub(in crate::oauth) fn build_server_records(
     view: &View,
     user: &str,
@@ -78,12 +78,12 @@ pub(in crate::oauth) fn build_server_records(
         records.extend(records_for_audience(inherited, url).cloned());
         for (id, server) in view.mcp_servers_at(url) {
             if records_for_audience(inherited, url).all(|record| record.server != id) {
-                let known = view.cutoffs(&CutoffSubject::of_app(user, id)).to_text();
+                let known = view.stamp(&RevocationMark::of_app(user, id)).to_text();
                 let has_scopes = !server.scopes.is_empty();
                 records.push(McpServerRecord {
                     audience_hash: hash_audience(url),
                     server: id.to_owned(),
-                    known_cutoffs: known,
+                    stamp: known,
                     has_scopes,
                     was_deleted: None,
                 });
@@ -92,11 +92,11 @@ pub(in crate::oauth) fn build_server_records(
         if records_for_audience(&records, url).next().is_none()
             && let Some(resource) = canonical_mcp_resource(url)
         {
-            let known = view.cutoffs(&CutoffSubject::of_app(user, &resource)).to_text();
+            let known = view.stamp(&RevocationMark::of_app(user, &resource)).to_text();
             records.push(McpServerRecord {
                 audience_hash: hash_audience(url),
                 server: String::new(),
-                known_cutoffs: known,
+                stamp: known,
                 has_scopes: false,
                 was_deleted: view.is_denied(status::CLIENTS, &resource).then_some(true),
             });
@@ -147,28 +147,26 @@ impl McpServerAccess<'_> {
 }
 
 impl Revocable for AudienceTarget<'_> {
-    const KIND: CredentialKind = CredentialKind::Grant;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         let McpServerAccess { user, records, issued } = self.access;
         let url = canonical_mcp_resource(self.audience);
-        // No user has the empty name, so only the server's own cutoffs apply to a client's token.
-        let subjects = |server| CutoffSubject::of_app(user.unwrap_or_default(), server);
+        // No user has the empty name, so only the server's own mark applies to a client's token.
+        let subjects = |server| RevocationMark::of_app(user.unwrap_or_default(), server);
         for record in records_for_audience(records, self.audience) {
             let server = url.as_ref().filter(|_| record.server.is_empty()).unwrap_or(&record.server);
             if record.was_deleted != Some(true) {
                 require.app_not_deleted(server)?;
             }
-            require.no_new_cutoffs(&subjects(server), &KnownCutoffs::from_text(&record.known_cutoffs))?;
+            require.unrevoked(&subjects(server), &RevocationStamp::from_text(&record.stamp))?;
         }
         for server in &self.servers {
             if records_for_audience(records, self.audience).all(|record| record.server != *server) {
-                require.no_cutoff_since(&subjects(server), issued)?;
+                require.no_revocation_since(&subjects(server), issued)?;
             }
         }
         // A server that has revoked the access may no longer have this URL.
         match url.as_ref().filter(|_| records_for_audience(records, self.audience).next().is_none()) {
-            Some(url) => require.no_cutoff_since(&subjects(url), issued),
+            Some(url) => require.no_revocation_since(&subjects(url), issued),
             None => Ok(()),
         }
     }

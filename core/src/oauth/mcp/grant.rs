@@ -14,8 +14,8 @@ use crate::oauth::client_keys::{CLIENT_KEYS_UNAVAILABLE, jwks_fetch_failed};
 use crate::oauth::{ClientRequest, Form, OAuthError};
 use crate::request::{Context, EarlyExit};
 use crate::state::{
-    AppProtocol, Client, ClientAuthMethod, CutoffSubject, DataKey, McpClientKind, McpClientOrigin, MissingData, View,
-    canonical_mcp_resource,
+    AppProtocol, Client, ClientAuthMethod, DataKey, McpClientKind, McpClientOrigin, MissingData, RevocationMark,
+    View, canonical_mcp_resource,
 };
 
 /// The profile that the token endpoint uses for any client without a stored one. The client-specific data comes from
@@ -32,7 +32,7 @@ pub(in crate::oauth) struct McpGrant {
     #[n(1)]
     #[cbor(with = "minicbor::bytes")]
     pub binding: [u8; 16],
-    /// The client's name in consents and cutoffs: its ID if it is stored, and otherwise a hash of the ID.
+    /// The client's name in consents and revocations: its ID if it is stored, and otherwise a hash of the ID.
     #[n(2)]
     pub client_key: String,
     /// The redirect URI that received the code.
@@ -65,10 +65,10 @@ impl McpGrant {
         std::array::from_fn(|at| hash.as_bytes()[at])
     }
 
-    /// The server's subjects whose cutoffs (bulk revocations) end the grant. They occupy the positions that an
+    /// The server's marks, which revoke the grant. They occupy the positions that an
     /// exchanged token uses for its `origin` client.
-    pub fn cutoff_subjects<'a>(&'a self, user: &'a str) -> [CutoffSubject<'a>; 2] {
-        CutoffSubject::of_app(user, &self.server)
+    pub fn revocation_marks<'a>(&'a self, user: &'a str) -> [RevocationMark<'a>; 2] {
+        RevocationMark::of_app(user, &self.server)
     }
 
     pub(super) fn client_origin<'a>(&'a self, client_id: &'a str) -> McpClientOrigin<'a> {

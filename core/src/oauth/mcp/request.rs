@@ -7,7 +7,7 @@ use super::McpGrant;
 use crate::compact::CollectTree;
 use crate::oauth::claims::{OFFLINE_ACCESS, STANDARD_SCOPES};
 use crate::oauth::{Form, OAuthError};
-use crate::state::{Client, KnownCutoffs, RevocationMark, View};
+use crate::state::{Client, RevocationStamp, StatusMark, View};
 
 /// An authorization request of a self-registered client for an MCP server.
 pub(in crate::oauth) struct McpRequest {
@@ -59,13 +59,13 @@ impl McpRequest {
     /// other server, and end when the user's access to this one is revoked.
     pub(crate) fn consent_entries(&self, view: &View, user: &str) -> BTreeSet<String> {
         let mut hash = blake3::Hasher::new();
-        let known = KnownCutoffs(
-            self.grant.cutoff_subjects(user).iter().map(|subject| view.cutoff_names(*subject)).collect(),
+        let known = RevocationStamp(
+            self.grant.revocation_marks(user).iter().map(|subject| view.revocations(*subject)).collect(),
         );
         hash.update(&self.grant.binding).update(known.to_text().as_bytes());
-        // The cutoffs expire, which alone would restore the entries from before a revocation.
+        // The status cells have the revocations of earlier releases.
         let client = &self.grant.server;
-        for writes in view.snapshot_marks(&[RevocationMark::App(client), RevocationMark::Access { user, client }]) {
+        for writes in view.snapshot_statuses(&[StatusMark::App(client), StatusMark::Access { user, client }]) {
             hash.update(writes.as_bytes());
         }
         let server = hash.finalize().to_hex();

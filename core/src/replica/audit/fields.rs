@@ -11,9 +11,9 @@ use crate::state::{
     CollectionValue, Consent, Credential, EmailChange, Enrolments, Exposure, FactorResets, FailoverRecord,
     FormerSubjects, GeneralSection, Group, Guard, ImportMarker, ImportedPassword, ImportedSecret, InvitationUse,
     McpServerMark, Membership, Namespace, ObjectKind, OffboardingRecord, OffboardingSchedule, Ownership, Passkey,
-    PasskeyHandle, Profile, RecoveryCodes, RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope, SectionName,
-    SentInvitation, SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner, SubjectSalt, TotpKey,
-    UpstreamIdentity, UserInvitation, UsersFileMarker, Value, View, status,
+    PasskeyHandle, Profile, RecoveryCodes, RevocationMark, RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope,
+    SectionName, SentInvitation, SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner,
+    SubjectSalt, TotpKey, UpstreamIdentity, UserInvitation, UsersFileMarker, Value, View, status,
 };
 
 /// The fields for the current name of a user and of a group.
@@ -46,6 +46,7 @@ const INTERNAL_COLLECTIONS: &[Collection] = &[
     SubjectOwner::COLLECTION,
     SubjectSalt::COLLECTION,
     TotpKey::COLLECTION,
+    RevocationMark::COLLECTION,
     status::APP_PASSWORDS,
     status::CLIENTS,
 ];
@@ -59,6 +60,9 @@ pub(super) fn owning_user<'a>(view: &'a View, cell: &'a CellId) -> Option<&'a st
         Membership::COLLECTION | Consent::COLLECTION | AppPassword::COLLECTION => first_part,
         // These also have cells for former names and for the mail settings.
         Exposure::COLLECTION | status::APP_PASSWORDS => view.get::<Sub>(first_part).map(|_| first_part)?,
+        RevocationMark::COLLECTION => {
+            RevocationMark::from_cell(cell)?.user().filter(|it| view.get::<Sub>(it).is_some())?
+        }
         Alias::COLLECTION | ScimRecord::COLLECTION => Namespace::Users.split_id(id)?.0,
         Ownership::COLLECTION => Ownership::parse(id).filter(|(kind, ..)| *kind == ObjectKind::User)?.1,
         Passkey::COLLECTION => value()?.read::<Passkey>()?.owner.as_str(),

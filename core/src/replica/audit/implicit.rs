@@ -9,7 +9,7 @@ use crate::compact::CollectTree;
 use crate::crdt::{Changes, NodeId, VersionVector};
 use crate::replica::Replica;
 use crate::request::{AuditDetails, Change, SubjectParts};
-use crate::state::{CellId, CollectionValue, ImportedPassword, Membership, Profile, View};
+use crate::state::{CellId, CollectionValue, ImportedPassword, Membership, Profile, RevocationMark, View};
 use crate::wire::audit::AuditEntry;
 
 /// The maximum number of lines that one delta adds. Further changes are only counted, in one line for each author.
@@ -77,7 +77,7 @@ impl Replica {
     /// Adds lines for changes that came from a peer, with their author and the time when they were written.
     pub(in crate::replica) fn audit_merged_changes(&mut self, changes: &Changes<CellId>, before: &VersionVector) {
         let mut omitted_counts: BTreeMap<NodeId, u64> = BTreeMap::new();
-        for (at, key) in changes.put.iter().filter(|key| !key.collection.is_progress()).enumerate() {
+        for (at, key) in changes.put.iter().filter(|key| has_own_line(key)).enumerate() {
             let ops = self.journal.head().cells.get(key).into_iter().flat_map(|cell| cell.ops());
             let Some(op) = ops.filter(|op| !before.knows(op.dot)).max_by_key(|op| op.hlc) else { continue };
             // The index still describes the state before the merge. Purging a marker changes nothing.
@@ -122,6 +122,15 @@ impl Replica {
         let nodes = &self.journal.head().nodes;
         let name = nodes.get(&author).map_or_else(|| author.to_string(), |node| node.name.to_string());
         AuditEntry { actor: format!("node {name}"), node: Some(author.to_string()), ..AuditEntry::default() }
+    }
+}
+
+/// Whether a merged cell gets a line. The other revocation marks only accompany a change that has one.
+fn has_own_line(cell: &CellId) -> bool {
+    use RevocationMark::{Access, AppPasswords, Cluster, User};
+    match RevocationMark::from_cell(cell) {
+        Some(mark) => matches!(mark, Cluster | User(_) | AppPasswords(_) | Access { .. }),
+        None => !cell.collection.is_progress(),
     }
 }
 

@@ -7,8 +7,8 @@
 use super::fields::is_account_revocation;
 use crate::config::Registration;
 use crate::state::{
-    CellId, Collection, CollectionValue, Consent, Exposure, ImportedPassword, ImportedSecret, SubjectSalt,
-    UpstreamIdentity, View, status,
+    CellId, Collection, CollectionValue, Consent, Exposure, ImportedPassword, ImportedSecret, RevocationMark,
+    SubjectSalt, UpstreamIdentity, View,
 };
 use crate::wire::audit::AuditEntry;
 
@@ -50,7 +50,7 @@ const ROUTINE_COLLECTIONS: &[Collection] = &[
     SubjectSalt::COLLECTION,
     UpstreamIdentity::COLLECTION,
     // A new consent can displace an old one.
-    status::APP_PASSWORDS,
+    RevocationMark::COLLECTION,
 ];
 
 pub(super) fn is_routine(state: &View, entry: &AuditEntry, cells: &[CellId]) -> bool {

@@ -1,6 +1,5 @@
 //! The work that a node does without a request.
 
-mod cutoff_retention;
 mod maintenance;
 mod offboarding;
 pub(super) mod parts;

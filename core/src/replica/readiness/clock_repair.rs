@@ -1,5 +1,5 @@
 //! Recovers from a wrong system clock without a restart. Once the clock is corrected, this module repairs the
-//! timestamps, purged entries and revocation markers (cutoffs) that it affected.
+//! timestamps and purged entries that it affected.
 //!
 //! If most clocks are wrong in the same way, they confirm each other. Nodes with correct clocks accept their writes,
 //! but those writes lose every conflict until real time reaches their timestamps.
@@ -74,23 +74,25 @@ impl Replica {
         self.reset_hybrid_clock();
         self.gossip.peers.values_mut().for_each(|peer| peer.refuse_clock(false));
         if !self.journal.has_failed() && self.is_purge_mark_in_future(self.journal.deleted_until()) {
-            self.journal.lower_purge_mark(self.purge_horizon());
-            self.apply_revocation(Revocation::Everything, self.clock.wall());
+            self.restore_purged_entries(self.purge_horizon());
+            self.apply_revocation(Revocation::Everything);
         }
         self.update_readiness();
     }
 
+    fn restore_purged_entries(&mut self, purge_mark: Wall) {
+        self.journal.lower_purge_mark(purge_mark);
+        self.convert_cutoffs(); // An earlier release may have purged some.
+    }
+
     fn repair_after_correction(&mut self) {
         if self.is_purge_mark_in_future(self.journal.head().entries.purge_mark()) {
-            self.journal.lower_purge_mark(self.purge_horizon().max(self.journal.deleted_until()));
+            self.restore_purged_entries(self.purge_horizon().max(self.journal.deleted_until()));
             self.require_resync(); // Entries below the mark were refused when peers sent them.
         }
-        let correction = self.clock.take_correction();
-        if correction.forward > self.max_drift() {
-            self.extend_own_cutoffs(correction.forward);
-        }
+        let set_back = self.clock.take_correction();
         // Peers that shared the fast clock reject this incarnation's earlier timestamps as possible replays.
-        let may_look_replayed = correction.back > FRAME_WINDOW / 2 && !self.gossip.peers.is_empty();
+        let may_look_replayed = set_back > FRAME_WINDOW / 2 && !self.gossip.peers.is_empty();
         if may_look_replayed {
             let next = fresh_incarnation(self.journal.replica_id().incarnation, self.clock.wall(), &self.crypto);
             self.switch_incarnation(next);
@@ -108,7 +110,7 @@ impl Replica {
         };
         let is_needed = self.is_purge_mark_in_future(self.journal.deleted_until()) && !self.journal.has_failed();
         if is_needed && is_confirmed_by_majority(&self.gossip) && self.gossip.peers.values().any(is_intact) {
-            self.journal.lower_purge_mark(self.purge_horizon());
+            self.restore_purged_entries(self.purge_horizon());
             self.recovery.mark_as_lost(self.clock.tick());
             self.journal.rewrite_record(0);
             self.require_resync();
@@ -155,15 +157,9 @@ impl Replica {
     /// Purges expired entries. A clock that is far ahead would delete entries that are still needed, so a majority must
     /// have confirmed it first.
     pub(in crate::replica) fn purge_expired(&mut self) {
-        if self.upkeep.try_start_cutoff_renewal(self.clock.wall()) {
-            self.renew_unreplicated_cutoffs();
-        }
         if is_confirmed_by_majority(&self.gossip) {
             self.journal.limit_expiries(self.journal.head().latest_stamp().after(MAX_ENTRY_AHEAD));
-            self.sweep_credential_batch();
-            if self.upkeep.sweep_cursor().is_none() {
-                self.journal.purge_entries(self.purge_horizon());
-            }
+            self.journal.purge_entries(self.purge_horizon());
         }
     }
 }

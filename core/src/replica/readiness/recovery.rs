@@ -9,7 +9,7 @@ use crate::provisioning::hold_activations;
 use crate::replica::replication::parts::DeferredEffect;
 use crate::replica::{Fact, Replica};
 use crate::request::{Change, Revocation};
-use crate::state::{CellId, CutoffSubject, PendingReview, RecoveryMark, status};
+use crate::state::{CellId, PendingReview, RecoveryMark, RevocationMark, status};
 use crate::time::Wall;
 use crate::wire::audit::AuditEntry;
 
@@ -74,12 +74,10 @@ impl Replica {
 
     /// No peer can confirm the backup of a lone node, so restoring it implies accepting it.
     fn begin_from_backup(&mut self, backup_time: Wall, is_alone: bool) {
-        // The clock of a new machine may still be wrong. The cutoffs must be kept long enough in any case.
-        let latest = self.clock.last_timestamp().wall().max(backup_time).max(self.clock.wall());
         if is_alone && self.recovery.recovery_mark() == Some(RecoveryMark::Restored) {
-            self.accept_database(latest);
+            self.accept_database();
         } else if is_alone {
-            self.apply_revocation(Revocation::Everything, latest);
+            self.apply_revocation(Revocation::Everything);
             self.hold_provisioning();
         }
         let mut draft = self.draft_operator_audit("restore_backup", &[Change::Audit]);
@@ -99,7 +97,7 @@ impl Replica {
     pub(in crate::replica) fn apply_received_acceptance(&mut self) {
         let view = self.journal.head();
         let is_superseded =
-            |keys: &RestoredKeys| view.is_revoked_by_cutoff(&[CutoffSubject::Acceptance], &keys.acceptances);
+            |keys: &RestoredKeys| view.has_revocation_since(&[RevocationMark::Acceptance], &keys.acceptances);
         let Some(keys) = self.recovery.restored_keys().filter(|keys| is_superseded(keys)).cloned() else { return };
 
         self.revoke_keys(&keys);
@@ -117,7 +115,7 @@ impl Replica {
             // An acceptance on another node could not revoke the keys that only this database contained.
             let restored = self.recovery.clear_mark();
             let is_superseded = |keys: &RestoredKeys| {
-                self.journal.head().is_revoked_by_cutoff(&[CutoffSubject::Acceptance], &keys.acceptances)
+                self.journal.head().has_revocation_since(&[RevocationMark::Acceptance], &keys.acceptances)
             };
             if let Some(keys) = restored.filter(is_superseded) {
                 self.revoke_keys(&keys);
@@ -142,9 +140,8 @@ impl Replica {
         }
     }
 
-    /// Accepts the database as the truth, and revokes everything whose revocation it may lack. The cutoffs are kept for
-    /// their full time after `now`.
-    pub(in crate::replica) fn accept_database(&mut self, now: Wall) {
+    /// Accepts the database as the truth, and revokes everything whose revocation it may lack.
+    pub(in crate::replica) fn accept_database(&mut self) {
         // A joining node that starts a new cluster has lost nothing.
         if self.recovery.recovery_mark() != Some(RecoveryMark::Joining) {
             self.request_review();
@@ -153,7 +150,7 @@ impl Replica {
         self.absence.end(self.clock.now());
         self.recovery.clear_mark();
         self.recovery.stop_waiting();
-        self.apply_revocation(Revocation::Database, now);
+        self.apply_revocation(Revocation::Database);
         self.hold_provisioning();
         self.withdraw_signing_keys(&RestoredKeys::from_view(self.journal.head()));
         self.replace_wrapping_keys();

@@ -274,14 +274,10 @@ impl Replica {
         }
         self.merge_records(from, records);
         received.audit_entries.iter().for_each(|(at, line)| self.journal.copy_audit_entry(*at, line));
-        self.follow_peer_cutoff_purge(from);
 
         let entry_count = received.arrivals.len();
         let cursor = self.journal.head().entries.arrivals_end();
         self.merge_entries(from, received.arrivals);
-        if self.journal.head().entries.arrivals_end() > cursor {
-            self.apply_received_acceptance();
-        }
         // A backlog begins with entries that this node has. But requests over a one-way link only repeat each other.
         if is_backlog && (is_reply || self.journal.head().entries.arrivals_end() > cursor) {
             self.record_for_catch_up(from, WaitEvent::Entries(entry_count));

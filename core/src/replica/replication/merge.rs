@@ -17,7 +17,7 @@ use crate::gossip::{Peer, ReceivedDelta};
 use crate::mutants::mutate;
 use crate::replica::{Fact, Replica};
 use crate::request::{Change, Revocation};
-use crate::state::{CellId, EntryId, NodeRecord, Value, View};
+use crate::state::{CellId, EntryKind, NodeRecord, Value, View};
 use crate::wire::mark::Mark;
 use crate::wire::message::{RawRecord, WireEntry};
 use crate::wire::record;
@@ -141,8 +141,8 @@ impl Replica {
         let (mut entries, mut has_updates) = (0, false);
         for WireEntry { kind, id, expiry, value } in arrivals {
             let is_foreign = self.is_impersonated_statement(kind, id, &value);
-            let expiry = self.expiry_for_received_entry(EntryId::new(kind, id), &value, expiry);
-            let is_new = expiry <= latest && self.journal.merge_entry(kind, id, expiry, value);
+            let is_new =
+                expiry <= latest && kind != EntryKind::CUTOFF && self.journal.merge_entry(kind, id, expiry, value);
             if is_new && is_foreign {
                 self.report_impersonation(from, "a membership statement");
             }
@@ -201,6 +201,7 @@ impl Replica {
             }
             self.audit_merged_changes(&changes, &before);
             self.journal.mark_merged_dirty(&changes.put, &before);
+            self.apply_received_acceptance();
             self.complete_provider_removals(&before, &sender, &changes.put);
         }
 

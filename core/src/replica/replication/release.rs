@@ -117,7 +117,7 @@ impl Replica {
         concern: Option<WriteConcern>,
         scope: ChangeScope,
     ) {
-        let (changed, last_cutoff) = (scope.has_changes(), scope.last_cutoff);
+        let (changed, last_revocation) = (scope.has_changes(), scope.last_revocation);
         let peers = self.gossip.peers.len();
         let wanted = concern.map_or(0, |concern| self.required_acks(concern.holders));
         let Some(concern) = concern.filter(|_| peers > 0) else {
@@ -126,7 +126,7 @@ impl Replica {
             return self.run_continuation(
                 call,
                 answer,
-                Receipt { changed, held_by: Vec::new(), peers, concern_met, last_cutoff, ..Receipt::default() },
+                Receipt { changed, held_by: Vec::new(), peers, concern_met, last_revocation, ..Receipt::default() },
             );
         };
         let (view, all) = (self.journal.durable(), !changed);
@@ -157,7 +157,7 @@ impl Replica {
         self.questions.defer_response(WaitingCaller {
             call,
             answer,
-            last_cutoff,
+            last_revocation,
             required_acks,
             required_peers,
             requires_new_peers: concern.holders == RequiredAcks::All,
@@ -177,13 +177,13 @@ impl Replica {
     fn respond_to_waiting(&mut self, waiting: WaitingCaller) {
         let held_by = waiting.requirement.acked_peers(&self.gossip);
         let concern_met = waiting.is_concern_met(&held_by, self.gossip.peers.len());
-        let WaitingCaller { call, answer, last_cutoff, changed, .. } = waiting;
+        let WaitingCaller { call, answer, last_revocation, changed, .. } = waiting;
         let receipt = Receipt {
             changed,
             held_by,
             peers: self.gossip.peers.len(),
             concern_met,
-            last_cutoff,
+            last_revocation,
             ..Receipt::default()
         };
         self.run_continuation(call, answer, receipt);

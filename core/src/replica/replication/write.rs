@@ -110,7 +110,6 @@ impl Replica {
         let local = MetaRow {
             clock: self.clock.last_timestamp(),
             active_at: self.last_active_at(),
-            is_clock_unverified: self.clock.is_unverified(&self.gossip),
             has_restored_members: self.recovery.is_verifying_members(),
             is_cloned: self.recovery.is_cloned(),
             announced: self.announced_changes(),

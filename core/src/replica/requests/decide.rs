@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use super::parts::PullResult;
-use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
+use crate::config::{CLAIM_TIMEOUT, MAX_REDEEMED, MAX_VOIDED};
 use crate::delivery::CommitProgress;
 use crate::login::CredentialNotice;
 use crate::login::exposure::{CredentialChannel, prune_accepted_groups};
@@ -18,7 +18,7 @@ use crate::request::{
     Actor, AnyQuestion, AnyResponse, Change, Context, Outcome, Question, RequiredAcks, Unavailable, Work, WorkResult,
     WorkResults, WriteConcern, overrides_wildcard,
 };
-use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MissingData, View, WriteKind};
+use crate::state::{Activity, LookupQuorum, MissingData, RevocationMark, View, WriteKind};
 
 /// How often one request may be deferred, counting both peer lookups and slow work.
 const MAX_DEFERRALS: usize = 8;
@@ -310,31 +310,27 @@ impl Replica {
     /// Applies one change, and records in `basis` which kinds of data it modified.
     pub(in crate::replica) fn apply_change(&mut self, change: Change, basis: &mut ChangeScope) {
         match change {
+            Change::Put(cell, _) if cell.collection == RevocationMark::COLLECTION => self.write_mark(cell, basis),
             Change::Put(cell, value) => {
                 self.write(cell, value);
                 basis.cells = true;
             }
             Change::Remove(cell) => basis.cells |= self.remove(cell),
             Change::Invalidate { entry, expiry, owner } => {
-                // Beyond the owner's quota, a single cutoff replaces further entries, which bounds the replicated
-                // state.
-                let over_quota =
-                    owner.filter(|owner| !self.questions.try_consume_quota(*owner, MAX_VOIDED, self.clock.tick()));
-                basis.entries |= match over_quota {
-                    Some(owner) => self.write_own_cutoff(owner, self.clock.wall().after(CUTOFF_TTL)),
-                    None => self.journal.revoke(entry, expiry, self.clock.wall()),
-                };
+                // Beyond the owner's quota, their mark replaces further entries, which bounds the replicated state.
+                match owner.filter(|owner| !self.questions.try_consume_quota(owner, MAX_VOIDED, self.clock.tick())) {
+                    Some(owner) => self.write_mark(owner, basis),
+                    None => basis.entries |= self.journal.revoke(entry, expiry, self.clock.wall()),
+                }
             }
             Change::InsertEntry { entry, value, expiry, owner } => {
                 basis.entries |= self.journal.add_entry(expiry, entry, value, true) && !entry.kind.is_best_effort();
                 let over_quota =
-                    owner.filter(|owner| !self.questions.try_consume_quota(*owner, MAX_REDEEMED, self.clock.tick()));
+                    owner.filter(|owner| !self.questions.try_consume_quota(owner, MAX_REDEEMED, self.clock.tick()));
                 if let Some(owner) = over_quota {
-                    basis.entries |= self.write_own_cutoff(owner, self.clock.wall().after(CUTOFF_TTL));
+                    self.write_mark(owner, basis);
                 }
             }
-            Change::CutOff(entry) => self.cut_off_for_request(self.journal.replica_id().node, entry, basis),
-            Change::CutOffForFirstFactor(entry) => self.cut_off_for_request(FIRST_FACTOR_AUTHOR, entry, basis),
             Change::AddWrappingKey(key) => {
                 let (cells, record) = self.add_wrapping_key(key, "set");
                 basis.cells |= cells;
@@ -346,7 +342,7 @@ impl Replica {
                 basis.record = true;
             }
             Change::AcceptDatabase => {
-                self.accept_database(self.clock.wall());
+                self.accept_database();
                 (basis.cells, basis.entries, basis.record) = (true, true, true);
             }
             Change::Resume(peer) => {

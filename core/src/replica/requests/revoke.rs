@@ -1,63 +1,43 @@
-//! Writes cutoffs (which revoke all of a subject's sessions and tokens), and performs the revocations that the
-//! replica initiates itself.
+//! Writes revocation marks with their notices, and performs the revocations that the replica initiates itself.
 
-use crate::config::CUTOFF_TTL;
-use crate::crdt::{NodeId, ReplicaId};
+use crate::crdt::Hlc;
 use crate::replica::Replica;
 use crate::replica::replication::parts::ChangeScope;
 use crate::request::{Change, Revocation};
-use crate::state::{CutoffVector, EntryId};
-use crate::time::Wall;
+use crate::state::{CellId, NOTICE_TTL, RevocationMark, RevocationNotice};
 
 impl Replica {
-    /// Makes a revocation. Its cutoffs are kept for their full time after `from`.
-    pub(in crate::replica) fn apply_revocation(&mut self, revocation: Revocation<'_>, from: Wall) {
+    /// Makes a revocation that no request has decided.
+    pub(in crate::replica) fn apply_revocation(&mut self, revocation: Revocation<'_>) {
         for change in Change::revoke(revocation, self.journal.head()) {
-            match change {
-                Change::CutOff(entry) => _ = self.write_own_cutoff(entry, from.after(CUTOFF_TTL)),
-                change => self.apply_change(change, &mut Default::default()),
-            }
+            self.apply_change(change, &mut ChangeScope::default());
         }
     }
 
-    /// Permanently revokes the stored credentials that would become valid again when a cutoff expires. A sweep starts
-    /// once an hour, and each call handles one batch. Cutoffs must not be purged while a sweep is unfinished.
-    ///
-    /// Returns whether the call handled a batch.
-    pub(in crate::replica) fn sweep_credential_batch(&mut self) -> bool {
-        if self.journal.has_failed() || self.clock.is_doubtful() {
-            return false;
+    /// Writes a mark in this replica's name.
+    pub(in crate::replica) fn write_mark(&mut self, mut cell: CellId, basis: &mut ChangeScope) {
+        let excess = RevocationMark::from_cell(&cell).and_then(|mark| self.journal.head().substitute_for_mark(mark));
+        if let Some((substitute, replaced)) = excess {
+            cell = substitute;
+            replaced.into_iter().for_each(|mark| _ = self.remove(mark));
         }
-        let is_new_sweep = self.upkeep.try_start_credential_sweep(self.clock.wall());
-        let cursor = if is_new_sweep { Some("") } else { self.upkeep.sweep_cursor() };
-        let Some(cursor) = cursor else { return false };
-        let (consents, next) = self.journal.head().find_cut_off_consents(cursor);
-        self.upkeep.set_sweep_cursor(next);
-        let revocation = match is_new_sweep {
-            true => Revocation::CutOffCredentials { consents: &consents },
-            false => Revocation::CutOffConsents(&consents),
-        };
-        self.apply_revocation(revocation, self.clock.wall());
-        true
-    }
 
-    /// Writes a cutoff in this replica's name.
-    pub(in crate::replica) fn write_own_cutoff(&mut self, entry: EntryId, expiry: Wall) -> bool {
-        self.write_cutoff(self.journal.replica_id(), entry, expiry).is_some()
-    }
+        // Stamps compare the timestamps of one replica, so they must increase even if the clock was set back.
+        let own = self.journal.replica_id();
+        let previous = self.journal.head().cells.get(&cell).and_then(|cell| cell.op_of(own));
+        let earliest = previous.map_or(0, |op| op.hlc.0.saturating_add(1));
+        let timestamp = self.clock.stamp().max(Hlc(earliest));
+        self.journal.write(cell.clone(), RevocationMark::value(), timestamp);
 
-    /// Writes a cutoff that a request asks for, and notes its number for the receipt.
-    pub(in crate::replica) fn cut_off_for_request(&mut self, node: NodeId, entry: EntryId, basis: &mut ChangeScope) {
-        let author = ReplicaId { node, ..self.journal.replica_id() };
-        if let Some(number) = self.write_cutoff(author, entry, self.clock.wall().after(CUTOFF_TTL)) {
-            (basis.entries, basis.last_cutoff) = (true, number.max(basis.last_cutoff));
+        for (entry, expiry, value) in self.journal.head().notice_withdrawals(&cell.id, self.clock.wall()) {
+            self.journal.add_entry(expiry, entry, value, true);
         }
-    }
+        let dot = own.dot(self.journal.head().cells.vector().get(own));
+        let (entry, value) = RevocationNotice { dot, timestamp }.to_entry(&cell.id);
+        self.journal.add_entry(self.clock.wall().after(NOTICE_TTL), entry, value, true);
 
-    /// Only the greatest number of an author counts, so each exceeds the last one, even if the clock went back.
-    fn write_cutoff(&mut self, author: ReplicaId, entry: EntryId, expiry: Wall) -> Option<u64> {
-        let known = self.journal.head().entries.get(&entry).and_then(CutoffVector::read).unwrap_or_default();
-        let number = self.clock.stamp().0.max(known.0.get(author).saturating_add(1));
-        self.journal.add_entry(expiry, entry, CutoffVector::singleton(author, number).write(), true).then_some(number)
+        basis.cells = true;
+        basis.entries = true;
+        basis.last_revocation = basis.last_revocation.max(timestamp.0);
     }
 }

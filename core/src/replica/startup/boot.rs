@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use super::recovered::{LoadedState, RecoveredRows, StoreVerifier};
-use crate::config::{CUTOFF_TTL, Config, MAX_ADDRESS_BYTES, MAX_ID_BYTES};
+use crate::config::{Config, MAX_ADDRESS_BYTES, MAX_CREDENTIAL_TTL, MAX_ID_BYTES};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::Crypto;
 use crate::envelope::{Cms, Envelope};
@@ -100,7 +100,7 @@ impl Replica {
     ) -> Result<(Replica, crate::replica::Effects), BootError> {
         validate_config(&config)?;
         let verifier = StoreVerifier::new(sealing.1.clone(), keys.clone());
-        let loaded = recovered.load(EntryKind::known_kinds_mask(), &verifier)?;
+        let loaded = recovered.load(EntryKind::known_kinds_mask() | EntryKind::CUTOFF.bit(), &verifier)?;
         if !has_all_signed_marks(&loaded, keys.node()) {
             return Err(BootError::Unsound);
         }
@@ -131,9 +131,9 @@ pub(in crate::replica) fn validate_config(config: &Config) -> Result<(), BootErr
     if config.ldap_url.len() > MAX_ID_BYTES {
         return Err(BootError::Config(format!("the LDAP URL must be at most {MAX_ID_BYTES} bytes long")));
     }
-    if config.tokens.session_ttl.max(config.tokens.stay_ttl) > CUTOFF_TTL {
+    if config.tokens.session_ttl.max(config.tokens.stay_ttl) > MAX_CREDENTIAL_TTL {
         return Err(BootError::Config(
-            "the session lifetime must not exceed 30 days, because longer sessions could not be revoked".into(),
+            "the session lifetime must not exceed 30 days, because the keys that protect sessions are not kept longer".into(),
         ));
     }
     Ok(())

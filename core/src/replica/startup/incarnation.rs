@@ -132,6 +132,7 @@ impl Replica {
             .defer(DeferredEffect::LogEvent(Fact::Booted { incarnation, cells: self.journal.head().cells.len() }));
         self.journal.mark_meta_dirty();
         self.discard_oversized_cells();
+        self.convert_cutoffs();
         self.mint_first_wrapping_key();
         self.load_statements();
         self.begin_recovery(restored);

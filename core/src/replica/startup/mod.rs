@@ -2,6 +2,7 @@
 
 pub(super) mod boot;
 mod cell_loader;
+mod conversion;
 pub(super) mod identity;
 mod imports;
 mod incarnation;

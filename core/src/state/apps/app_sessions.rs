@@ -14,8 +14,8 @@ use crate::codec;
 use crate::compact::CompactSort;
 use crate::crdt::{ArrivalCursor, Cell, Incarnation, MAX_ARRIVALS, VersionVector};
 use crate::state::{
-    AppDenial, AppRule, Client, Collection, CollectionValue, CutoffVector, EntryId, EntryKind, EntryValue, Group,
-    KnownWrites, MAX_ENTRY_BYTES, Membership, RevocationMark, Sub, UpstreamIdentity, View, status,
+    AppDenial, AppRule, Client, Collection, CollectionValue, EntryId, EntryKind, EntryValue, Group, KnownWrites,
+    MAX_ENTRY_BYTES, Membership, RevocationMark, StatusMark, Sub, UpstreamIdentity, View, WriteVector, status,
 };
 use crate::time::Wall;
 
@@ -202,7 +202,7 @@ impl AppSessions {
 
     /// Whether this node has the data on which the latest sign-in was based, or has waited long enough for it.
     pub(crate) fn has_basis(&self, view: &View, now: Wall) -> bool {
-        let basis = CutoffVector::from_bytes(&self.basis).unwrap_or_default();
+        let basis = WriteVector::from_bytes(&self.basis).unwrap_or_default();
         basis.0.iter().all(|(replica, seq)| view.cells.vector().knows(replica.dot(seq)))
             || now.distance(self.updated) > BASIS_TIMEOUT
     }
@@ -270,6 +270,11 @@ fn app_marks<'a>(user: &'a str, client: &'a str) -> [RevocationMark<'a>; 3] {
     [RevocationMark::Cluster, RevocationMark::User(user), RevocationMark::Access { user, client }]
 }
 
+/// The cells in which earlier releases recorded the same revocations.
+fn former_app_marks<'a>(user: &'a str, client: &'a str) -> [StatusMark<'a>; 3] {
+    [StatusMark::Cluster, StatusMark::User(user), StatusMark::Access { user, client }]
+}
+
 impl View {
     pub(crate) fn records_app_sessions(&self) -> bool {
         self.entry_kinds() & EntryKind::APP_SESSIONS.bit() != 0
@@ -292,7 +297,9 @@ impl View {
 
     /// A short digest of the writes of [`app_marks`]. It is 0, which has the shortest encoding, if there are none.
     pub(super) fn app_marks_digest(&self, user: &str, app: &str) -> u32 {
-        let writes = app_marks(user, app).map(|mark| self.current_mark_writes(mark).as_bytes().to_vec()).concat();
+        let former = former_app_marks(user, app).map(|mark| self.status_writes(mark).as_bytes().to_vec());
+        let current = app_marks(user, app).map(|mark| WriteVector(self.live_mark_writes(mark)).to_bytes());
+        let writes = [former, current].as_flattened().concat();
         if writes.is_empty() {
             return 0;
         }
@@ -316,7 +323,10 @@ impl View {
         for id in self.external_revocation_cells(user) {
             add(UpstreamIdentity::COLLECTION, &id);
         }
-        for (collection, id) in app_marks(user, app).map(RevocationMark::cell) {
+        for cell in app_marks(user, app).map(RevocationMark::cell) {
+            add(cell.collection, &cell.id);
+        }
+        for (collection, id) in former_app_marks(user, app).map(StatusMark::cell) {
             add(collection, &id);
         }
         for group in self.app_rules(app).into_iter().flatten().flat_map(|rule| rule.groups.iter().flatten()) {

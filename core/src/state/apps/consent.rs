@@ -7,8 +7,8 @@ use minicbor::{Decode, Encode};
 use crate::fault::Invalid;
 use crate::state::text::{MAX_URI_BYTES, check_text, check_text_list};
 use crate::state::{
-    Collection, CollectionValue, CredentialKind, CutoffSubject, KnownCutoffs, KnownWrites, Requirements, Revocable,
-    RevocationMark, Sub, Validity, View,
+    Collection, CollectionValue, KnownWrites, Requirements, Revocable, RevocationMark, RevocationStamp, StatusMark,
+    Sub, Validity, View,
 };
 use crate::time::Wall;
 
@@ -16,12 +16,6 @@ use crate::time::Wall;
 const SEPARATOR: char = '\u{1f}';
 /// The most entries in each set. Beyond it, the user is asked again each time.
 const MAX_ENTRIES: usize = 256;
-/// How many consents one batch of the hourly sweep examines. All writes wait for the batch.
-const SWEEP_BATCH_READS: usize = 4000;
-/// The most consents that one batch removes.
-const SWEEP_BATCH_REMOVALS: usize = 1000;
-/// A very large state gets larger batches, so that reading it takes at most this many and ends within the hour.
-const MAX_SWEEP_BATCHES: usize = 1000;
 
 /// Everything that a user allowed a client, as the consent pages showed it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -39,8 +33,7 @@ pub struct Consent {
     /// The redirect targets that the user approved.
     #[n(3)]
     pub addresses: BTreeSet<String>,
-    /// The cutoffs that were known when the consent was given: for everybody, the client, the user, and the client's
-    /// access to the user's data.
+    /// The stamp for [`RevocationMark::of_access`], as text.
     #[n(4)]
     pub known: String,
     /// When it was given last.
@@ -49,7 +42,7 @@ pub struct Consent {
     /// The user who gave the consent.
     #[n(6)]
     pub sub: Option<Sub>,
-    /// The known writes of the permanent marks, for the same subjects as `known`. Older builds omit them.
+    /// The known writes of the status cells for the same subjects as `known`. Older builds omit them.
     #[n(7)]
     pub marks: Option<Vec<KnownWrites>>,
     /// The name to list for an MCP client, which has no stored profile.
@@ -71,11 +64,6 @@ impl Consent {
     /// Splits a cell ID into the user and the client.
     pub fn parse(id: &str) -> Option<(&str, &str)> {
         id.split_once(SEPARATOR)
-    }
-
-    /// The subjects whose cutoffs end a consent, in the order of `known`.
-    pub fn cutoff_subjects<'a>(user: &'a str, client: &'a str) -> [CutoffSubject<'a>; 4] {
-        CutoffSubject::of_access(user, client)
     }
 
     /// Returns true if everything that this request asks for was allowed before.
@@ -100,18 +88,17 @@ impl Consent {
 
 /// A consent with its user's key and its client.
 impl Revocable for (&str, &str, &Consent) {
-    const KIND: CredentialKind = CredentialKind::Consent;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         let (user, client, consent) = *self;
-        let marks = RevocationMark::for_user_and_app(user, client);
+        let marks = StatusMark::of_access(user, client);
         match &consent.marks {
-            Some(known) => require.unchanged_marks(&marks, known)?,
+            Some(known) => require.unchanged_statuses(&marks, known)?,
             // An older build recorded no marks, so only timestamps can order its consent and a revocation.
-            None => require.no_mark_since(&marks, consent.given)?,
+            None => require.no_status_change_since(&marks, consent.given)?,
         }
-        require.no_new_cutoffs(&CutoffSubject::of_access(user, client), &KnownCutoffs::from_text(&consent.known))?;
-        // The app's mark records its deletion. Timestamps would reject a consent from a node with a slower clock.
+        let stamp = RevocationStamp::from_text(&consent.known);
+        require.unrevoked_since_stored(&RevocationMark::of_access(user, client), &stamp, consent.given)?;
+        // The app's status records its deletion. Timestamps would reject a consent from a node with a slower clock.
         match consent.marks.as_ref() {
             Some(_) => Ok(()),
             None => require.app_older_than(client, consent.given),
@@ -124,31 +111,6 @@ impl View {
     pub fn consent(&self, user: &str, client: &str) -> Option<&Consent> {
         let consent = self.of_user::<Consent>(user, &Consent::id(user, client))?;
         self.recorded_validity(&(user, client, consent), self.read.wall).ok().map(|()| consent)
-    }
-
-    /// Examines one batch of the consents whose IDs follow `after`. Returns the IDs of those that a cutoff revokes,
-    /// and the last examined ID if more may follow.
-    pub(crate) fn find_cut_off_consents(&self, after: &str) -> (Vec<String>, Option<String>) {
-        let max_examined = SWEEP_BATCH_READS.max(self.cells.len() / MAX_SWEEP_BATCHES);
-        let mut revoked = Vec::new();
-        for (index, id) in self.ids(Consent::COLLECTION, after).enumerate() {
-            if self.is_consent_cut_off(id) {
-                revoked.push(id.to_string());
-            }
-            if index + 1 == max_examined || revoked.len() == SWEEP_BATCH_REMOVALS {
-                return (revoked, Some(id.to_string()));
-            }
-        }
-        (revoked, None)
-    }
-
-    fn is_consent_cut_off(&self, id: &str) -> bool {
-        let Some((user, client)) = Consent::parse(id) else { return false };
-        let subjects = CutoffSubject::of_access(user, client);
-        let is_revoked =
-            |consent: &Consent| self.is_revoked_by_recent_cutoff(&subjects, &consent.known, consent.given);
-        // A decoded value stays in memory, so only consents with a cutoff are read.
-        !self.cutoffs(&subjects).is_empty() && self.of_user(user, id).is_some_and(is_revoked)
     }
 
     /// All consents of a user by client, including those that have ended.

@@ -49,7 +49,7 @@ impl McpClientKind {
     }
 }
 
-/// The short name of a client without a stored profile in consents, cutoffs and lists: a hash of its ID.
+/// The short name of a client without a stored profile in consents, revocations and lists: a hash of its ID.
 pub fn mcp_client_key(id: &str) -> String {
     format!("{CLIENT_KEY_PREFIX}{}", &blake3::hash(id.as_bytes()).to_hex()[..CLIENT_KEY_HEX_DIGITS])
 }

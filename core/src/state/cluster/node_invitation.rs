@@ -7,10 +7,11 @@
 use minicbor::{Decode, Encode};
 
 use crate::codec;
+use crate::config::INVITATION_TTL;
 use crate::mutants::{Mutant, enforce};
 use crate::state::{
-    CredentialKind, CredentialRejection, EntryId, EntryKind, EntryValue, KnownWrites, Requirements, Revocable,
-    RevocationMark, TokenOwner, Validity, View,
+    CredentialRejection, EntryId, EntryKind, EntryValue, Requirements, Revocable, RevocationMark, RevocationStamp,
+    TokenOwner, Validity, View,
 };
 use crate::time::Wall;
 
@@ -25,12 +26,9 @@ pub(crate) struct NodeInviter {
     /// The ID of the API token that made the request.
     #[n(1)]
     pub api_token: Option<String>,
-    /// The known writes of [`RevocationMark::Cluster`].
-    #[n(2)]
-    pub resets: KnownWrites,
-    /// The known writes of the account's [`RevocationMark::Recovery`]. `None` if there were none.
+    /// The stamp for [`NodeInviter::revocation_marks`], as text.
     #[n(3)]
-    pub recoveries: Option<KnownWrites>,
+    pub stamp: Option<String>,
 }
 
 /// The entries of a node invitation.
@@ -45,6 +43,11 @@ pub(crate) struct NodeInvitation<'a> {
 }
 
 impl NodeInviter {
+    /// The marks that revoke the node invitations of this administrator.
+    pub(crate) fn revocation_marks(user: &str) -> [RevocationMark<'_>; 2] {
+        [RevocationMark::Cluster, RevocationMark::Recovery(user)]
+    }
+
     /// The entry that stores this record for an invitation.
     pub fn to_entry(&self, invitation: [u8; 16]) -> (EntryId, EntryValue) {
         (inviter_entry(invitation), EntryValue::new(&codec::to_cbor(self)))
@@ -69,22 +72,25 @@ impl NodeInvitation<'_> {
 }
 
 impl Revocable for NodeInvitation<'_> {
-    const KIND: CredentialKind = CredentialKind::NodeInvitation;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         if self.is_revoked {
             enforce(Mutant::RevokedNodeInvitationAccepted, Err(CredentialRejection::Revoked))?;
         }
+        // The invitation's signed statement records the acceptances, so only an announced one remains to be checked.
+        require.no_revocation_since(&[RevocationMark::Acceptance], Wall(u64::MAX))?;
         if self.inviter.is_none() {
             return Ok(());
         }
         // A creator record that cannot be decoded invalidates the invitation, because its conditions cannot be
         // checked.
-        let NodeInviter { account, api_token, resets, recoveries } =
-            self.inviter().ok_or(CredentialRejection::CreatorChanged)?;
-        require.unchanged_mark(RevocationMark::Cluster, &resets)?;
+        let NodeInviter { account, api_token, stamp } = self.inviter().ok_or(CredentialRejection::CreatorChanged)?;
+        let marks = NodeInviter::revocation_marks(&account.user);
+        match stamp {
+            Some(stamp) => require.unrevoked(&marks, &RevocationStamp::from_text(&stamp))?,
+            // Store version 2 recorded no stamp.
+            None => require.no_revocation_since(&marks, self.expiry.before(INVITATION_TTL))?,
+        }
         require.owner_never_disabled(&account)?;
-        require.creator_not_recovered(&account.user, recoveries.as_ref())?;
         api_token.map_or(Ok(()), |id| require.creator_token_not_revoked(&id))
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::crdt::{Hlc, NodeId};
 use crate::fault::Invalid;
-use crate::state::{Collection, CollectionValue, CutoffSubject, Statement, View};
+use crate::state::{Collection, CollectionValue, RevocationMark, Statement, View};
 use crate::time::Wall;
 
 /// Why a node's database is unconfirmed. A marked node never confirms another node's database.
@@ -88,26 +88,25 @@ impl View {
         self.own_recovery_mark().is_some_and(RecoveryMark::blocks_serving)
     }
 
-    /// When an operator last accepted an unconfirmed database, as long as that cutoff is kept. Timestamps from a clock
-    /// that is far ahead are ignored.
+    /// When an operator last accepted an unconfirmed database. Timestamps from a clock that is far ahead are ignored.
     pub(crate) fn last_acceptance(&self) -> Option<Wall> {
-        let cutoffs = self.cutoffs(&[CutoffSubject::Acceptance]);
-        let stamps = cutoffs.0.iter().flat_map(|names| names.0.iter()).map(|(_, stamp)| Hlc(stamp).wall());
+        let acceptances = self.revocations(RevocationMark::Acceptance).0;
+        let stamps = acceptances.iter().map(|(_, stamp)| Hlc(stamp).wall());
         stamps.filter(|at| *at <= self.latest_stamp()).max()
     }
 
     /// A hash of the known acceptances, which a new node invitation records.
     pub(crate) fn acceptance_digest(&self) -> [u8; 16] {
-        let hash = blake3::hash(&self.cutoff_names(CutoffSubject::Acceptance).to_bytes());
+        let hash = blake3::hash(&self.revocations(RevocationMark::Acceptance).to_bytes());
         std::array::from_fn(|at| hash.as_bytes()[at])
     }
 
     /// Whether a database was accepted without the knowledge of the member that signed this node invitation.
     pub(crate) fn is_revoked_by_acceptance(&self, statement: &Statement) -> bool {
         match statement.invitation {
-            // The acceptances that the inviter knew may have expired since.
+            // The inviter may have an acceptance that this node lacks.
             Some(known) => {
-                self.entries.contains(&CutoffSubject::Acceptance.entry()) && known != self.acceptance_digest()
+                !self.revocations(RevocationMark::Acceptance).0.is_empty() && known != self.acceptance_digest()
             }
             // An older build records none, so timestamps are compared, although the two clocks may differ.
             None => self.last_acceptance().is_some_and(|accepted| statement.made <= accepted),

@@ -1,28 +1,26 @@
 //! API tokens as they are stored, and the conditions under which one is valid.
 //!
-//! Bulk revocations (cutoffs) expire sooner than a token may, so a token instead records the permanent writes that
-//! were known at its creation: those to its owners' status, the recoveries of its creator's account, and those that
-//! revoked all tokens. A node rejects the token if it knows any further such write. A revocation is stored separately
-//! from the token, so a concurrent edit cannot undo it.
+//! A token records the writes to its owners' status, the recoveries of its creator's account, and the revocations of
+//! everything that were known at its creation. A node rejects the token if it knows any further one. A revocation is
+//! stored separately from the token, so a concurrent edit cannot undo it.
 
 use std::collections::BTreeSet;
 
-use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 
-use crate::crdt::{Cell, Dot};
+use crate::crdt::Cell;
 use crate::fault::Invalid;
 use crate::state::text::{check_name, check_text};
 use crate::state::{
-    CellId, Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject, CutoffVector,
-    KnownCutoffs, Requirements, Revocable, RevocationMark, Sub, TokenGrant, TokenRole, Validity, View, status,
+    Collection, CollectionValue, CredentialRejection, KnownWrites, Requirements, Revocable, RevocationMark,
+    RevocationStamp, StatusMark, Sub, TokenGrant, TokenRole, Validity, View, status,
 };
 use crate::time::Wall;
 
 /// The most owners that a token records, including the current one.
 pub(crate) const MAX_TOKEN_OWNERS: usize = 16;
 const MAX_NAME_BYTES: usize = 64;
-/// The ID of the revocation that applies to all earlier tokens. Token IDs are hexadecimal.
+/// The ID of [`StatusMark::Cluster`] among the revocations of tokens. Token IDs are hexadecimal.
 pub(super) const ALL_TOKENS: &str = "all";
 
 /// A credential for the admin API. The ID of its cell is the public part of the token.
@@ -55,19 +53,19 @@ pub struct ApiToken {
     /// transfer disables or deletes that user. So a transfer does not protect it from a concurrent disabling.
     #[n(7)]
     pub former_owners: Vec<TokenOwner>,
-    /// The revocations of all tokens that were known at creation.
+    /// The known writes of the cell in which earlier releases revoked all tokens.
     #[n(8)]
     pub resets: KnownWrites,
-    /// The cluster-wide cutoffs that were known at creation. An older build writes only these when it revokes everything.
+    /// The stamp for [`RevocationMark::Cluster`], as text.
     #[n(9)]
-    pub cutoffs: String,
+    pub stamp: String,
     /// The administrator who created the token, unless that was done on a host or by an older build. The token ends with
     /// their account, until another administrator transfers it.
     #[n(10)]
     pub creator: Option<TokenOwner>,
-    /// The recoveries of the creator's account that were known at creation. `None` if there were none.
-    #[n(11)]
-    pub recoveries: Option<KnownWrites>,
+    /// The stamp for the creator's [`RevocationMark::Recovery`], as text.
+    #[n(12)]
+    pub recovery_stamp: Option<String>,
     /// The name and the generation of the source, for the role [`TokenRole::Scim`].
     #[n(87)]
     pub source: Option<(String, u64)>,
@@ -92,11 +90,6 @@ pub struct TokenOwner {
     pub status: KnownWrites,
 }
 
-/// The live writes of one cell at some moment, in the encoding of [`CutoffVector`].
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-#[cbor(transparent)]
-pub struct KnownWrites(#[n(0)] ByteVec);
-
 /// Whether a token is accepted. Only an active token can change its status, apart from a later revocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TokenStatus {
@@ -119,40 +112,6 @@ impl TokenStatus {
     }
 }
 
-impl Default for KnownWrites {
-    fn default() -> KnownWrites {
-        KnownWrites(Vec::new().into())
-    }
-}
-
-impl KnownWrites {
-    pub(in crate::state) fn from_dots(writes: impl Iterator<Item = Dot>) -> KnownWrites {
-        let mut vector = CutoffVector::default();
-        writes.for_each(|dot| vector.0.raise(dot.replica, dot.seq));
-        KnownWrites(vector.to_bytes().into())
-    }
-
-    pub(in crate::state) fn dots(&self) -> Vec<Dot> {
-        CutoffVector::from_bytes(&self.0)
-            .unwrap_or_default()
-            .0
-            .iter()
-            .map(|(replica, seq)| Dot { replica, seq })
-            .collect()
-    }
-
-    /// The encoded writes; empty if there are none.
-    pub(crate) fn as_bytes(&self) -> &[u8] {
-        &self.0
-    }
-
-    /// Compares for equality, so that a forged record cannot include writes that are yet to be made.
-    pub(super) fn includes_all(&self, mut writes: impl Iterator<Item = Dot>) -> bool {
-        let vector = CutoffVector::from_bytes(&self.0).unwrap_or_default();
-        writes.all(|dot| vector.0.get(dot.replica) == dot.seq)
-    }
-}
-
 impl CollectionValue for ApiToken {
     const COLLECTION: Collection = Collection(38);
     const NAME: &'static str = "api_tokens";
@@ -168,11 +127,6 @@ impl CollectionValue for ApiToken {
 }
 
 impl ApiToken {
-    /// The cell whose every write revokes all existing tokens and app passwords.
-    pub fn reset_cell() -> CellId {
-        CellId::new(status::API_TOKENS, ALL_TOKENS)
-    }
-
     /// Whether disabling or deleting this user revokes the token.
     pub(crate) fn is_revoked_with(&self, user: &str) -> bool {
         self.depends_on_owner() && self.holders().any(|holder| holder.user == user)
@@ -213,19 +167,19 @@ impl<'a> StoredToken<'a> {
 }
 
 impl Revocable for StoredToken<'_> {
-    const KIND: CredentialKind = CredentialKind::ApiToken;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        require.unchanged_mark(RevocationMark::ApiToken(self.id), &KnownWrites::default())?;
-        require.unchanged_mark(RevocationMark::Cluster, &self.latest.resets)?;
-        require.no_new_cutoffs(&[CutoffSubject::Everybody], &KnownCutoffs::from_text(&self.latest.cutoffs))?;
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
+        let ApiToken { resets, stamp, recovery_stamp, created, .. } = self.latest;
+        require.not_denied(status::API_TOKENS, self.id)?;
+        require.unchanged_status(StatusMark::Cluster, resets)?;
+        require.unrevoked_since_stored(&[RevocationMark::Cluster], &RevocationStamp::from_text(stamp), *created)?;
         // Concurrent transfers leave several versions, and disabling an owner of any of them must revoke the token.
         for token in self.versions.iter().filter(|token| token.depends_on_owner()) {
             token.owners().chain(&token.creator).try_for_each(|owner| require.owner_never_disabled(owner))?;
         }
         // This includes a SCIM source's token, which an attacker with the creator's password could have created too.
         for creator in self.versions.iter().filter_map(|token| token.creator.as_ref()) {
-            require.creator_not_recovered(&creator.user, self.latest.recoveries.as_ref())?;
+            let stamp = RevocationStamp::from_text(recovery_stamp.as_deref().unwrap_or_default());
+            require.unrevoked_since_stored(&[RevocationMark::Recovery(&creator.user)], &stamp, *created)?;
         }
         if let Some((name, generation)) = &self.latest.source {
             require.scim_source_not_removed(name, *generation)?;
@@ -238,13 +192,8 @@ impl Revocable for StoredToken<'_> {
 impl View {
     /// The record of a user who becomes a token's owner now. `None` if the user does not exist.
     pub fn token_owner(&self, user: &str) -> Option<TokenOwner> {
-        let status = self.current_mark_writes(RevocationMark::UserStatus(user));
+        let status = self.status_writes(StatusMark::UserStatus(user));
         Some(TokenOwner { user: user.to_owned(), sub: self.user(user)?.sub, status })
-    }
-
-    /// The revocations of all tokens that a new token records.
-    pub(crate) fn token_resets(&self) -> KnownWrites {
-        self.current_mark_writes(RevocationMark::Cluster)
     }
 
     /// The status of a token. `None` if it does not exist.
@@ -317,16 +266,5 @@ impl View {
     pub(crate) fn token_revocations(&self) -> impl Iterator<Item = (&str, Wall)> {
         let ids = self.ids(status::API_TOKENS, "").map(|id| &**id).filter(|id| *id != ALL_TOKENS);
         ids.filter_map(|id| Some((id, self.written(status::API_TOKENS, id)?)))
-    }
-
-    /// The IDs of the tokens that a cutoff revokes, but the cluster's mark does not.
-    pub(crate) fn tokens_revoked_by_cutoff(&self) -> impl Iterator<Item = &str> {
-        let unmarked = self
-            .all::<ApiToken>("")
-            .filter(|(_, token)| self.is_mark_unchanged(RevocationMark::Cluster, &token.resets));
-        let revoked = unmarked.filter(|(_, token)| {
-            self.is_revoked_by_recent_cutoff(&[CutoffSubject::Everybody], &token.cutoffs, token.created)
-        });
-        revoked.map(|(id, _)| &**id)
     }
 }

@@ -1,8 +1,7 @@
 //! App passwords as they are stored, and the conditions under which one is revoked.
 //!
 //! A record is never edited, so removing it is final. Revoking several passwords at once must also affect those that
-//! another node creates concurrently, and must never expire. Such a revocation therefore writes a permanent mark.
-//! Each password records the marks that were known at its creation, and any other mark revokes it.
+//! another node creates concurrently, so it writes a revocation mark.
 
 use minicbor::{Decode, Encode};
 
@@ -11,8 +10,8 @@ use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 use crate::state::text::check_text;
 use crate::state::{
-    AppProtocol, CellId, Client, Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject,
-    KnownWrites, Requirements, Revocable, RevocationMark, Sub, Validity, View, status,
+    AppProtocol, Client, Collection, CollectionValue, CredentialRejection, KnownWrites, Requirements, Revocable,
+    RevocationMark, RevocationStamp, StatusMark, Sub, Validity, View,
 };
 use crate::time::Wall;
 
@@ -53,7 +52,8 @@ pub struct AppPassword {
     pub marks: RevocationMarks,
 }
 
-/// The revocations that concern one user and one app, as a node knew them at some moment.
+/// The revocations that concern one user and one app, as a node knew them at some moment. All fields but the stamp
+/// are the known writes of status cells.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct RevocationMarks {
@@ -72,9 +72,9 @@ pub struct RevocationMarks {
     /// The writes that deleted the app or reused its ID.
     #[n(4)]
     app_status: KnownWrites,
-    /// The cutoffs. Older builds write no marks, and neither does a user who exceeds a quota.
+    /// The stamp for [`AppPassword::revocation_marks`], as text.
     #[n(5)]
-    cutoffs: String,
+    stamp: String,
 }
 
 impl CollectionValue for AppPassword {
@@ -93,17 +93,14 @@ impl AppPassword {
         format!("{user}{SEPARATOR}{id}")
     }
 
-    /// The login name in the ID of a password's cell, or of a mark's.
+    /// The login name in the ID of a password's cell.
     pub(crate) fn user_of(cell_id: &str) -> &str {
         cell_id.split_once(SEPARATOR).map_or(cell_id, |(user, _)| user)
     }
 
-    /// The cell whose every write revokes a user's existing passwords: those for one app, or all.
-    pub(crate) fn mark_cell(user: &str, client: Option<&str>) -> CellId {
-        CellId::new(
-            status::APP_PASSWORDS,
-            client.map_or_else(|| user.to_owned(), |id| AppPassword::cell_id(user, id)),
-        )
+    fn revocation_marks<'a>(user: &'a str, client: &'a str) -> [RevocationMark<'a>; 5] {
+        let [cluster, app, of_user, access] = RevocationMark::of_access(user, client);
+        [cluster, app, of_user, access, RevocationMark::AppPasswords(user)]
     }
 }
 
@@ -116,20 +113,18 @@ impl Client {
 
 /// A password with its user's key.
 impl Revocable for (&str, &AppPassword) {
-    const KIND: CredentialKind = CredentialKind::AppPassword;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         let (user, AppPassword { sub, client, marks, created, expires, .. }) = *self;
         let recorded = [
-            (RevocationMark::Cluster, &marks.cluster),
-            (RevocationMark::AppPasswords(user), &marks.user),
-            (RevocationMark::Access { user, client }, &marks.access),
-            (RevocationMark::UserStatus(user), &marks.user_status),
-            (RevocationMark::App(client), &marks.app_status),
+            (StatusMark::Cluster, &marks.cluster),
+            (StatusMark::AppPasswords(user), &marks.user),
+            (StatusMark::Access { user, client }, &marks.access),
+            (StatusMark::UserStatus(user), &marks.user_status),
+            (StatusMark::App(client), &marks.app_status),
         ];
-        let by_marks = recorded.into_iter().try_for_each(|(mark, known)| require.unchanged_mark(mark, known));
-        let by_cutoffs = require.no_recent_cutoffs(&CutoffSubject::of_access(user, client), &marks.cutoffs, *created);
-        by_marks.and(by_cutoffs)?;
+        recorded.into_iter().try_for_each(|(mark, known)| require.unchanged_status(mark, known))?;
+        let stamp = RevocationStamp::from_text(&marks.stamp);
+        require.unrevoked_since_stored(&AppPassword::revocation_marks(user, client), &stamp, *created)?;
         require.enabled_user(user, *sub)?;
         expires.map_or(Ok(()), |expires| require.unexpired(expires))
     }
@@ -139,12 +134,12 @@ impl View {
     /// The revocations that a new password of this user for this app records.
     pub(crate) fn revocation_marks(&self, user: &str, client: &str) -> RevocationMarks {
         RevocationMarks {
-            cluster: self.current_mark_writes(RevocationMark::Cluster),
-            user: self.current_mark_writes(RevocationMark::AppPasswords(user)),
-            access: self.current_mark_writes(RevocationMark::Access { user, client }),
-            user_status: self.current_mark_writes(RevocationMark::UserStatus(user)),
-            app_status: self.current_mark_writes(RevocationMark::App(client)),
-            cutoffs: self.cutoffs(&CutoffSubject::of_access(user, client)).to_text(),
+            cluster: self.status_writes(StatusMark::Cluster),
+            user: self.status_writes(StatusMark::AppPasswords(user)),
+            access: self.status_writes(StatusMark::Access { user, client }),
+            user_status: self.status_writes(StatusMark::UserStatus(user)),
+            app_status: self.status_writes(StatusMark::App(client)),
+            stamp: self.stamp(&AppPassword::revocation_marks(user, client)).to_text(),
         }
     }
 
@@ -174,15 +169,5 @@ impl View {
             self.recorded_validity(&(user, password), self.read.wall),
             Ok(()) | Err(CredentialRejection::Expired)
         )
-    }
-
-    /// The cells of the passwords that a cutoff revokes. They must be removed before that cutoff expires.
-    pub(crate) fn cut_off_app_passwords(&self) -> impl Iterator<Item = CellId> {
-        let all = self.all::<AppPassword>("");
-        let revoked = all.filter(|(id, password)| {
-            let subjects = CutoffSubject::of_access(AppPassword::user_of(id), &password.client);
-            self.is_revoked_by_recent_cutoff(&subjects, &password.marks.cutoffs, password.created)
-        });
-        revoked.map(|(id, _)| CellId::of::<AppPassword>(id.clone()))
     }
 }

@@ -6,7 +6,7 @@ use minicbor::{Decode, Encode};
 
 use crate::crdt::ReplicaId;
 use crate::fault::Invalid;
-use crate::state::{Collection, CollectionValue, CutoffVector, RecoveryCodes, Sub, View};
+use crate::state::{Collection, CollectionValue, RecoveryCodes, Sub, View, WriteVector};
 
 /// All resets of one user's factors. The id of the cell is the login name. Concurrent values are joined.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -32,18 +32,18 @@ pub struct FactorResets {
 #[cbor(transparent)]
 pub struct Enrolments(#[n(0)] pub FactorResets);
 
-/// The number of resets that each replica has made, in the encoding of [`CutoffVector`].
+/// The number of resets that each replica has made, in the encoding of [`WriteVector`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct ResetCounts(#[n(0)] ByteVec);
 
 impl ResetCounts {
-    fn from_vector(vector: &CutoffVector) -> ResetCounts {
+    fn from_vector(vector: &WriteVector) -> ResetCounts {
         ResetCounts(vector.to_bytes().into())
     }
 
-    fn to_vector(&self) -> CutoffVector {
-        CutoffVector::from_bytes(&self.0).unwrap_or_default()
+    fn to_vector(&self) -> WriteVector {
+        WriteVector::from_bytes(&self.0).unwrap_or_default()
     }
 }
 
@@ -133,15 +133,15 @@ impl View {
         }
         let Some(sub) = self.user(user).map(|user| user.sub) else { return false };
         let all = cell.siblings().filter_map(|sibling| sibling.value.read::<RecoveryCodes>());
-        let mut known = CutoffVector::default();
+        let mut known = WriteVector::default();
         for resets in all.filter(|codes| codes.sub == sub).filter_map(|codes| codes.resets.as_ref()) {
             known.0.join(&resets.to_vector().0);
         }
         !known.0.is_empty() && known.0.covers(&self.reset_vector(user, sub).0)
     }
 
-    fn reset_vector(&self, user: &str, sub: Sub) -> CutoffVector {
-        let mut vector = CutoffVector::default();
+    fn reset_vector(&self, user: &str, sub: Sub) -> WriteVector {
+        let mut vector = WriteVector::default();
         let resets = self.all_of_person::<FactorResets>(sub, user).filter_map(|one| one.value.read::<FactorResets>());
         let enrolments = self.all_of_person::<Enrolments>(sub, user).filter_map(|one| one.value.read::<Enrolments>());
         for one in resets.chain(enrolments.map(|one| &one.0)) {

@@ -2,7 +2,7 @@
 //! tokens derived from it. Nodes store only which request redeemed the code. A code that is redeemed twice is
 //! presumed stolen, so the grant and all of its tokens are revoked.
 
-use crate::state::{CredentialKind, EntryId, EntryKind, EntryValue, Requirements, Revocable, Validity, View};
+use crate::state::{EntryId, EntryKind, EntryValue, Requirements, Revocable, Validity, View};
 
 /// The ID of a grant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,9 +52,7 @@ pub(in crate::state) fn merge_redemptions(one: &EntryValue, other: &EntryValue) 
 }
 
 impl Revocable for GrantId {
-    const KIND: CredentialKind = CredentialKind::Grant;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         require.unrevoked_grant(*self)
     }
 }

@@ -1,57 +1,62 @@
-//! Permanent records of revocations (marks). Long-lived credentials need them, because the ordinary revocation
-//! markers (cutoffs) expire.
+//! Revocation marks: the permanent records by which all credentials of a user, an app or the cluster are revoked.
 //!
-//! A mark is a replicated value that is never removed. A credential records the mark's writes at issuance, and is
-//! revoked on every node that has another write, however late that write or the credential arrives.
+//! A mark is a replicated cell, and each revocation writes it again. It is part of the same delta as the change that
+//! causes it, such as a new password, so no node has one without the other. A credential records the mark's writes in
+//! its [stamp](super::stamp).
 
-use std::borrow::Cow;
+use crate::state::{CellId, Collection, Value, View, is_mcp_client_key, status};
 
-use super::api_token::ALL_TOKENS;
-use crate::codec;
-use crate::compact::CompactSort;
-use crate::crdt::{Cell, Dot, Op, Sibling};
-use crate::state::{AppPassword, Collection, KnownWrites, Value, View, status};
-use crate::time::Wall;
+/// The number of marks for MCP clients without a stored profile that one user may have. Any user can invent such
+/// clients, so their marks would otherwise accumulate without limit.
+const MAX_MCP_CLIENT_MARKS: usize = 256;
 
-/// The maximum number of replaced writes that a credential records, which limits the size of cookies.
-const MAX_REPLACED_WRITES: usize = 8;
+/// Separates the parts of a mark's ID. No name contains a control character.
+const SEPARATOR: &str = "\u{1f}";
 
-/// Takes the place of the app's ID in the cell of [`RevocationMark::Recovery`]. No app's ID has a control character.
-const RECOVERY_SUFFIX: &str = "\u{1f}recovery";
-
-/// What the writes of a mark record.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum RevocationMark<'a> {
-    /// Everything in the cluster was revoked.
+/// A mark, by the credentials that each of its writes revokes. Users are named by their keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RevocationMark<'a> {
+    /// The credentials of all users and clients.
     Cluster,
-    /// A user was signed out everywhere.
+    /// The open node invitations, when an operator accepts an unconfirmed database.
+    Acceptance,
+    /// A user's sessions, tokens, consents, app passwords and links.
     User(&'a str),
-    /// A user was signed out everywhere, or all their app passwords were revoked.
-    AppPasswords(&'a str),
-    /// An app's access to a user's account was revoked.
-    Access { user: &'a str, client: &'a str },
-    /// A user with this normalized name or alias was deleted.
-    FormerName(&'a str),
-    /// A user's account was recovered from a possible theft.
+    /// The links and reusable invitations that a user created for others.
+    Creator(&'a str),
+    /// The API tokens and node invitations that a user created, when the account is recovered from a possible theft.
     Recovery(&'a str),
-    /// A user was disabled or enabled.
-    UserStatus(&'a str),
-    /// An app was deleted, or everything that was issued for it was revoked.
+    /// A user's app passwords.
+    AppPasswords(&'a str),
+    /// The credentials that all MCP clients without a stored profile have for a user. It counts as part of the
+    /// [`RevocationMark::Access`] of each, and replaces those when they become too many.
+    McpClients(&'a str),
+    /// The links that were mailed to a user.
+    Mailbox(&'a str),
+    /// A group's use in reusable invitations, which ends when the group is deleted.
+    Group(&'a str),
+    /// Everything that was issued under an app's ID, or for the URL of an MCP server.
     App(&'a str),
-    /// The API token with this ID was revoked.
-    ApiToken(&'a str),
-    /// The reusable invitation with this ID was revoked.
-    Invitation(&'a str),
+    /// The credentials that one app has for one user.
+    Access {
+        /// The user.
+        user: &'a str,
+        /// The app, as in [`RevocationMark::App`].
+        client: &'a str,
+    },
 }
 
 impl<'a> RevocationMark<'a> {
-    /// The marks that revoke a user's credentials.
-    pub fn for_user(user: &'a str) -> [RevocationMark<'a>; 2] {
+    /// The collection of all marks.
+    pub const COLLECTION: Collection = Collection(52);
+
+    /// The marks that revoke a user's credentials, in the order in which a stamp records them.
+    pub fn of_user(user: &'a str) -> [RevocationMark<'a>; 2] {
         [RevocationMark::Cluster, RevocationMark::User(user)]
     }
 
-    /// The marks that revoke a user's credentials for one app.
-    pub(crate) fn for_user_and_app(user: &'a str, client: &'a str) -> [RevocationMark<'a>; 4] {
+    /// Like [`RevocationMark::of_user`], for a user's credentials for one app.
+    pub fn of_access(user: &'a str, client: &'a str) -> [RevocationMark<'a>; 4] {
         [
             RevocationMark::Cluster,
             RevocationMark::App(client),
@@ -60,88 +65,104 @@ impl<'a> RevocationMark<'a> {
         ]
     }
 
-    /// The collection and the ID of the mark's cell.
-    pub fn cell(self) -> (Collection, Cow<'a, str>) {
+    /// The marks that each further app adds to a user's credential.
+    pub(crate) fn of_app(user: &'a str, client: &'a str) -> [RevocationMark<'a>; 2] {
+        [RevocationMark::App(client), RevocationMark::Access { user, client }]
+    }
+
+    /// The ID of the mark's cell.
+    pub(super) fn id(self) -> String {
         match self {
-            RevocationMark::Cluster => (status::API_TOKENS, ALL_TOKENS.into()),
-            RevocationMark::User(user) | RevocationMark::AppPasswords(user) => (status::APP_PASSWORDS, user.into()),
-            RevocationMark::Access { user, client } => {
-                (status::APP_PASSWORDS, AppPassword::cell_id(user, client).into())
-            }
-            // No app has an empty ID, so this revokes nothing of a user who is concurrently created with the name.
-            RevocationMark::FormerName(user) => RevocationMark::Access { user, client: "" }.cell(),
-            RevocationMark::Recovery(user) => RevocationMark::Access { user, client: RECOVERY_SUFFIX }.cell(),
-            RevocationMark::UserStatus(user) => (status::USERS, user.into()),
-            RevocationMark::App(id) => (status::CLIENTS, id.into()),
-            RevocationMark::ApiToken(id) => (status::API_TOKENS, id.into()),
-            RevocationMark::Invitation(id) => (status::INVITATIONS, id.into()),
+            RevocationMark::Cluster => "cluster".to_owned(),
+            RevocationMark::Acceptance => "acceptance".to_owned(),
+            RevocationMark::User(user) => ["user", user].join(SEPARATOR),
+            RevocationMark::Creator(user) => ["creator", user].join(SEPARATOR),
+            RevocationMark::Recovery(user) => ["recovery", user].join(SEPARATOR),
+            RevocationMark::AppPasswords(user) => ["app_passwords", user].join(SEPARATOR),
+            RevocationMark::McpClients(user) => ["mcp_clients", user].join(SEPARATOR),
+            RevocationMark::Mailbox(user) => ["mailbox", user].join(SEPARATOR),
+            RevocationMark::Group(group) => ["group", group].join(SEPARATOR),
+            RevocationMark::App(client) => ["app", client].join(SEPARATOR),
+            RevocationMark::Access { user, client } => ["access", user, client].join(SEPARATOR),
         }
     }
 
-    /// The writes of this mark that a value in its cell stands for. See [`View::app_passwords_mark`].
-    fn recorded_writes(self, sibling: Sibling<&Value>) -> Vec<Dot> {
-        let replaced = matches!(self, RevocationMark::User(_))
-            .then(|| codec::from_cbor::<KnownWrites>(sibling.value.raw()).ok());
-        replaced.flatten().map_or_else(|| vec![sibling.dot], |replaced| replaced.dots())
+    /// The mark with the given parts of an ID.
+    pub fn from_parts(parts: &[&'a str]) -> Option<RevocationMark<'a>> {
+        Some(match *parts {
+            ["cluster"] => RevocationMark::Cluster,
+            ["acceptance"] => RevocationMark::Acceptance,
+            ["user", user] => RevocationMark::User(user),
+            ["creator", user] => RevocationMark::Creator(user),
+            ["recovery", user] => RevocationMark::Recovery(user),
+            ["app_passwords", user] => RevocationMark::AppPasswords(user),
+            ["mcp_clients", user] => RevocationMark::McpClients(user),
+            ["mailbox", user] => RevocationMark::Mailbox(user),
+            ["group", group] => RevocationMark::Group(group),
+            ["app", client] => RevocationMark::App(client),
+            ["access", user, client] => RevocationMark::Access { user, client },
+            _ => return None,
+        })
+    }
+
+    pub(in crate::state) fn from_id(id: &'a str) -> Option<RevocationMark<'a>> {
+        RevocationMark::from_parts(&Vec::from_iter(id.split(SEPARATOR)))
+    }
+
+    /// The mark that is stored in this cell, if any.
+    pub fn from_cell(cell: &'a CellId) -> Option<RevocationMark<'a>> {
+        (cell.collection == RevocationMark::COLLECTION).then(|| RevocationMark::from_id(&cell.id))?
+    }
+
+    /// The mark's cell.
+    pub fn cell(self) -> CellId {
+        CellId::new(RevocationMark::COLLECTION, self.id())
+    }
+
+    /// The value of every write. Only the write's author and timestamp matter.
+    pub fn value() -> Value {
+        status::denied_value()
+    }
+
+    /// The mark that can replace this one, and whose writes count as part of it.
+    pub(super) fn substitute(self) -> Option<RevocationMark<'a>> {
+        match self {
+            RevocationMark::Access { user, client } if is_mcp_client_key(client) => {
+                Some(RevocationMark::McpClients(user))
+            }
+            _ => None,
+        }
+    }
+
+    /// The user whom the mark concerns.
+    pub fn user(self) -> Option<&'a str> {
+        match self {
+            RevocationMark::User(user)
+            | RevocationMark::Creator(user)
+            | RevocationMark::Recovery(user)
+            | RevocationMark::AppPasswords(user)
+            | RevocationMark::McpClients(user)
+            | RevocationMark::Mailbox(user)
+            | RevocationMark::Access { user, .. } => Some(user),
+            RevocationMark::Cluster
+            | RevocationMark::Acceptance
+            | RevocationMark::Group(_)
+            | RevocationMark::App(_) => None,
+        }
     }
 }
 
 impl View {
-    /// The writes of a mark that a new credential records.
-    pub(crate) fn current_mark_writes(&self, mark: RevocationMark<'_>) -> KnownWrites {
-        KnownWrites::from_dots(self.mark_values(mark).flat_map(|sibling| mark.recorded_writes(sibling)))
-    }
+    /// If this mark would give its user too many for MCP clients without a profile, returns the cell to write instead,
+    /// and the cells that it replaces.
+    pub(crate) fn substitute_for_mark(&self, mark: RevocationMark<'_>) -> Option<(CellId, Vec<CellId>)> {
+        let substitute = mark.substitute()?;
+        let RevocationMark::Access { user, client } = mark else { return None };
 
-    /// The recoveries of an account that a credential records when this user creates it. `None` if there are none.
-    pub(crate) fn known_recoveries(&self, user: &str) -> Option<KnownWrites> {
-        Some(self.current_mark_writes(RevocationMark::Recovery(user))).filter(|writes| !writes.as_bytes().is_empty())
-    }
-
-    /// Like [`View::current_mark_writes`], for several marks.
-    pub(crate) fn snapshot_marks(&self, marks: &[RevocationMark<'_>]) -> Vec<KnownWrites> {
-        let known = |mark: &RevocationMark<'_>| {
-            self.current_mark_writes(*mark).dots().into_iter().chain(self.replaced_writes(*mark))
-        };
-        marks.iter().map(|mark| KnownWrites::from_dots(known(mark))).collect()
-    }
-
-    /// The latest writes that are no longer live, but that a concurrent [`View::app_passwords_mark`] can preserve.
-    fn replaced_writes(&self, mark: RevocationMark<'_>) -> Vec<Dot> {
-        let RevocationMark::User(_) = mark else { return Vec::new() };
-        let mut replaced: Vec<_> = self.mark_history(mark).iter().filter(|op| op.value.is_none()).collect();
-        replaced.compact_sort_by_key(|op| op.hlc);
-        replaced.iter().rev().take(MAX_REPLACED_WRITES).map(|op| op.dot).collect()
-    }
-
-    /// The value that revokes only a user's app passwords. [`RevocationMark::AppPasswords`] and [`RevocationMark::User`]
-    /// share one cell, so the value preserves the writes of the latter, which it replaces.
-    pub(crate) fn app_passwords_mark(&self, user: &str) -> Value {
-        Value::from_bytes(&codec::to_cbor(&self.current_mark_writes(RevocationMark::User(user)))[..])
-    }
-
-    pub(super) fn is_mark_unchanged(&self, mark: RevocationMark<'_>, known: &KnownWrites) -> bool {
-        let mut writes = self.current_mark_writes(mark).dots().into_iter();
-        match mark {
-            // A preserved write can be older than the one that the credential records for its author. A forged
-            // record can therefore escape this mark, but not the cluster's.
-            RevocationMark::User(_) => writes
-                .all(|write| known.dots().iter().any(|dot| dot.replica == write.replica && dot.seq >= write.seq)),
-            _ => known.includes_all(writes),
-        }
-    }
-
-    pub(super) fn is_revoked_since(&self, mark: RevocationMark<'_>, issued: Wall) -> bool {
-        self.mark_values(mark).any(|sibling| sibling.hlc.wall() > issued && !mark.recorded_writes(sibling).is_empty())
-    }
-
-    /// The latest write of each replica, including replaced ones.
-    pub(super) fn mark_history(&self, mark: RevocationMark<'_>) -> &[Op<Value>] {
-        let (collection, id) = mark.cell();
-        self.cell(collection, &id).map_or(&[], Cell::ops)
-    }
-
-    fn mark_values(&self, mark: RevocationMark<'_>) -> impl Iterator<Item = Sibling<&Value>> + use<'_> {
-        let (collection, id) = mark.cell();
-        self.cell(collection, &id).into_iter().flat_map(Cell::siblings)
+        let prefix = RevocationMark::Access { user, client: "" }.id();
+        let clients = self.ids(RevocationMark::COLLECTION, &prefix).map_while(|id| id.strip_prefix(&prefix));
+        let others = clients.filter(|other| is_mcp_client_key(other) && *other != client);
+        let cells = Vec::from_iter(others.map(|client| RevocationMark::Access { user, client }.cell()));
+        (cells.len() >= MAX_MCP_CLIENT_MARKS).then(|| (substitute.cell(), cells))
     }
 }

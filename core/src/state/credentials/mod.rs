@@ -5,8 +5,7 @@
 
 mod api_token;
 mod app_password;
-mod cutoff;
-mod early_cutoff;
+mod converted_cutoffs;
 mod exposure;
 mod factor;
 mod factor_resets;
@@ -15,20 +14,22 @@ pub(super) mod grant;
 mod imported_factor;
 mod imported_hash;
 mod mark;
+mod notice;
 mod replay_cache;
 pub(super) mod rotation;
 pub(super) mod session_clients;
 pub(super) mod session_list;
+mod stamp;
+mod status_mark;
 mod token_access;
 pub(super) mod user_code;
 mod validity;
 
 pub(crate) use api_token::MAX_TOKEN_OWNERS;
 pub(crate) use api_token::StoredToken;
-pub use api_token::{ApiToken, KnownWrites, TokenOwner, TokenStatus};
+pub use api_token::{ApiToken, TokenOwner, TokenStatus};
 pub use app_password::{AppPassword, MAX_APP_PASSWORD_NAME_BYTES, RevocationMarks};
-pub(crate) use cutoff::FIRST_FACTOR_AUTHOR;
-pub use cutoff::{CutoffSubject, KnownCutoffs};
+pub use converted_cutoffs::ConvertedCutoffs;
 pub use exposure::Exposure;
 pub use factor::{AUTHENTICATOR_SECRET_BYTES, Authenticator, MAX_PASSKEYS, Passkey, RecoveryCodes};
 pub use factor_resets::{Enrolments, FactorResets, ResetCounts};
@@ -39,13 +40,17 @@ pub use imported_factor::{PasskeyHandle, TotpAlgorithm, TotpKey};
 pub(crate) use imported_hash::ImportedHashCursor;
 pub(crate) use imported_hash::MAX_IMPORTED_HASH_BYTES;
 pub use imported_hash::{ImportedPassword, ImportedSecret};
-pub(crate) use mark::RevocationMark;
+pub use mark::RevocationMark;
+pub use notice::{NOTICE_TTL, RevocationNotice};
 pub use replay_cache::{ReplayCache, ReplayStatus};
 pub use rotation::{RefreshRotation, TAG_BYTES};
 pub use session_clients::SessionClients;
 pub use session_list::{
     AppListing, ListedApp, ListedSession, MAX_LISTED_PER_USER, SignOutEffects, list_entry_expiry, list_entry_id,
 };
+pub use stamp::RevocationStamp;
+pub use status_mark::KnownWrites;
+pub(crate) use status_mark::StatusMark;
 pub use token_access::{Permission, TokenAccess, TokenDenial, TokenGrant, TokenRole};
 pub(crate) use user_code::MAX_DEVICE_ENTRY_BYTES;
 pub use user_code::{DeviceRequest, UserCode};

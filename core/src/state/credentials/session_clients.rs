@@ -12,11 +12,11 @@ use super::validity::CredentialRejection;
 use crate::codec;
 use crate::config::{MAX_ID_BYTES, MAX_SESSION_CLIENTS};
 use crate::state::{
-    AppSessions, CredentialKind, CutoffSubject, EntryId, EntryKind, EntryValue, KnownCutoffs, MAX_APP_SESSIONS,
-    Requirements, Revocable, Sub, Validity, View,
+    AppSessions, EntryId, EntryKind, EntryValue, MAX_APP_SESSIONS, Requirements, Revocable, RevocationMark,
+    RevocationStamp, Sub, Validity, View,
 };
 
-/// The maximum size of the known cutoffs, which is three times that of the cookie from which they come.
+/// The maximum size of the stamp, which is three times that of the cookie from which they come.
 const MAX_KNOWN_BYTES: usize = 12 << 10;
 
 /// The clients that a user signed in to during a session.
@@ -29,7 +29,7 @@ pub struct SessionClients {
     #[n(1)]
     #[cbor(with = "minicbor::bytes")]
     pub sub: [u8; 16],
-    /// The cutoffs that were known when the session began.
+    /// The session's stamp, as text.
     #[n(2)]
     pub known: String,
     /// The apps by id, and whether each was notified that the session is over.
@@ -85,12 +85,10 @@ pub(in crate::state) fn merge_entries(one: &EntryValue, other: &EntryValue) -> E
 
 /// A session's ID with its record. Apps are not notified of an expiry, so that is no dependency here.
 impl Revocable for ([u8; 16], &SessionClients) {
-    const KIND: CredentialKind = CredentialKind::Session;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         let (sid, SessionClients { user, sub, known, .. }) = *self;
         require.not_revoked(EntryId::session(sid))?;
-        require.no_new_cutoffs(&CutoffSubject::of_user(user), &KnownCutoffs::from_text(known))?;
+        require.unrevoked(&RevocationMark::of_user(user), &RevocationStamp::from_text(known))?;
         require.enabled_user(user, Sub(*sub))
     }
 }

@@ -10,8 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::compact::{CollectTree, CompactSort};
+use crate::crdt::Hlc;
 use crate::state::{
-    Client, CollectionValue, Consent, CutoffSubject, EntryId, EntryKind, EntryValue, KnownCutoffs, Sub, View,
+    Client, CollectionValue, Consent, EntryId, EntryKind, EntryValue, RevocationMark, RevocationStamp, Sub, View,
+    WriteVector,
 };
 use crate::time::Wall;
 
@@ -99,8 +101,8 @@ pub(in crate::state) struct SessionListItem<'a> {
     kind: u8,
     name: [u8; 16],
     pub(in crate::state) since: Wall,
-    /// The greatest number among the cutoffs that were known when the session or token was issued.
-    cutoff: u64,
+    /// The greatest timestamp in the stamp of the session or token.
+    revoked: u64,
     extra: &'a [u8],
 }
 
@@ -115,8 +117,8 @@ impl ListedSession {
         format!("{:032x}", u128::from_be_bytes(self.sid))
     }
 
-    /// The value that lists this session alone. `known` are the cutoffs at the time when it was opened.
-    pub fn write(&self, known: &KnownCutoffs) -> EntryValue {
+    /// The value that lists this session alone. `known` is its stamp.
+    pub fn write(&self, known: &RevocationStamp) -> EntryValue {
         let address = match self.address {
             Some(IpAddr::V4(address)) => address.octets().to_vec(),
             Some(IpAddr::V6(address)) => address.octets().to_vec(),
@@ -129,7 +131,7 @@ impl ListedSession {
             kind: BROWSER_LINE,
             name: self.sid,
             since,
-            cutoff: latest_cutoff(known),
+            revoked: latest_revocation(&known.0, expires),
             extra: &extra,
         }
         .encode_as_list()
@@ -147,9 +149,8 @@ impl ListedSession {
 }
 
 impl AppListing<'_> {
-    /// The value that lists this app alone, with the beginning and the end of its access. `known` are the cutoffs at the time when the
-    /// token was issued.
-    pub fn write(&self, since: Wall, expires: Wall, known: &KnownCutoffs) -> EntryValue {
+    /// The value that lists this app alone, with the beginning and the end of its access. `known` is the token's stamp.
+    pub fn write(&self, since: Wall, expires: Wall, known: &RevocationStamp) -> EntryValue {
         // Access that outlives sessions is listed once, whatever session it came from.
         let sid = if self.stays_connected { [0; 16] } else { self.sid };
         let client = hash_client_id(self.client);
@@ -160,8 +161,15 @@ impl AppListing<'_> {
         extra.extend(self.token_expires.into_iter().flat_map(|at| saturating_seconds(at).to_be_bytes()));
 
         let expires = self.listed_until(expires);
-        SessionListItem { expires, kind: APP_LINE, name, since, cutoff: latest_cutoff(known), extra: &extra }
-            .encode_as_list()
+        SessionListItem {
+            expires,
+            kind: APP_LINE,
+            name,
+            since,
+            revoked: latest_revocation(&known.0, expires),
+            extra: &extra,
+        }
+        .encode_as_list()
     }
 
     /// The end of the listing of a sign-in that `expires` at this time. An access token can outlast it.
@@ -176,9 +184,9 @@ impl<'a> SessionListItem<'a> {
         let (kind, rest) = rest.split_first()?;
         let (name, rest) = rest.split_first_chunk()?;
         let (since, rest) = rest.split_first_chunk()?;
-        let (cutoff, extra) = rest.split_first_chunk()?;
-        let (expires, since, cutoff) = (decode_time(*expires), decode_time(*since), u64::from_be_bytes(*cutoff));
-        Some(SessionListItem { expires, kind: *kind, name: *name, since, cutoff, extra })
+        let (revoked, extra) = rest.split_first_chunk()?;
+        let (expires, since, revoked) = (decode_time(*expires), decode_time(*since), u64::from_be_bytes(*revoked));
+        Some(SessionListItem { expires, kind: *kind, name: *name, since, revoked, extra })
     }
 
     /// Whether an app's line has this flag.
@@ -196,7 +204,7 @@ impl<'a> SessionListItem<'a> {
         // The end is rounded up. If the session or token is revoked, the revocation is kept until then, and must not expire first.
         let (since, expires) = (saturating_seconds(self.since), saturating_seconds(self.expires).saturating_add(1));
         let head = [&expires.to_be_bytes()[..], &[self.kind], &self.name, &since.to_be_bytes()].concat();
-        let line = [&head[..], &self.cutoff.to_be_bytes(), self.extra].concat();
+        let line = [&head[..], &self.revoked.to_be_bytes(), self.extra].concat();
         debug_assert!(line.len() <= MAX_LINE_BYTES, "a line of {} bytes", line.len());
         encode_list(since, [&line[..]])
     }
@@ -253,10 +261,12 @@ fn decode_time(seconds: [u8; 4]) -> Wall {
     Wall(u64::from(u32::from_be_bytes(seconds)) * 1000)
 }
 
-/// The greatest number among these cutoffs. Later cutoffs have greater numbers, unless two nodes write them at nearly the same time. Then a
-/// session may stay listed after it ended.
-fn latest_cutoff(known: &KnownCutoffs) -> u64 {
-    known.0.iter().flat_map(|names| names.0.iter()).map(|(_, number)| number).max().unwrap_or_default()
+/// The greatest timestamp of these revocations, for a line that ends at `expires`. A session can stay listed if two nodes
+/// revoke its user at nearly the same time. A timestamp after the line's end comes from a fast clock, and would hide
+/// all later revocations.
+fn latest_revocation(revocations: &[WriteVector], expires: Wall) -> u64 {
+    let timestamps = revocations.iter().flat_map(|writes| writes.0.iter()).map(|(_, timestamp)| timestamp);
+    timestamps.filter(|timestamp| Hlc(*timestamp).wall() <= expires).max().unwrap_or_default()
 }
 
 /// A short hash of a client's id.
@@ -325,10 +335,10 @@ impl View {
         sessions.any(|line| !self.has_expired(line.expires, now) && self.is_session_active(&line, user))
     }
 
-    /// Whether the session in this line has not been ended by a logout or a cutoff.
+    /// Whether the session in this line has not been ended by a logout or a revocation.
     fn is_session_active(&self, line: &SessionListItem<'_>, user: &str) -> bool {
         let has_ended = self.entries.contains(&EntryId::session(line.name));
-        !has_ended && !self.has_later_cutoff(&[CutoffSubject::Everybody, CutoffSubject::User(user)], line.cutoff)
+        !has_ended && !self.has_later_revocation(&RevocationMark::of_user(user), line)
     }
 
     /// The apps that have [access](ListedApp) to a user's data, sorted by client ID.
@@ -437,7 +447,7 @@ impl View {
     /// Whether the access in this line has not been revoked.
     fn is_listed_token_unrevoked(&self, line: &SessionListItem<'_>, user: &str, client: &str, now: Wall) -> bool {
         let has_access_token = line.token_expires().is_some_and(|expires| !self.has_expired(expires, now));
-        !self.has_later_cutoff(&Consent::cutoff_subjects(user, client), line.cutoff)
+        !self.has_later_revocation(&RevocationMark::of_access(user, client), line)
             && (line.has_flag(OFFLINE_ACCESS_FLAG) || has_access_token || !self.has_session_ended(line))
     }
 
@@ -448,9 +458,9 @@ impl View {
         lines.filter(move |line| line.kind == kind && !self.has_expired(line.expires, now))
     }
 
-    /// Returns true if one of these subjects has a cutoff that is later than `known`.
-    fn has_later_cutoff(&self, subjects: &[CutoffSubject<'_>], known: u64) -> bool {
-        subjects.iter().any(|subject| latest_cutoff(&self.cutoffs(&[*subject])) > known)
+    /// Returns true if one of these marks was written after the session or token in this line was issued.
+    fn has_later_revocation(&self, marks: &[RevocationMark<'_>], line: &SessionListItem<'_>) -> bool {
+        marks.iter().any(|mark| latest_revocation(&[self.revocations(*mark)], line.expires) > line.revoked)
     }
 
     /// Returns true if the session in which the app obtained access has ended.

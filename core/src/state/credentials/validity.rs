@@ -4,12 +4,11 @@
 //! [`View::check`] evaluates them. Access rules and policies are separate, because they only suspend a credential.
 
 use super::api_token::StoredToken;
-use super::cutoff::FIRST_FACTOR_AUTHOR;
-use crate::config::MAX_STAY_TTL;
-use crate::crdt::Hlc;
+use super::stamp::StampOrigin;
+use crate::crdt::{Hlc, VersionVector};
 use crate::state::{
-    Activity, Client, CutoffSubject, CutoffVector, EntryId, GrantId, KnownCutoffs, KnownWrites, RevocationMark, Sub,
-    TokenOwner, View, status,
+    Activity, Client, Collection, EntryId, GrantId, KnownWrites, RevocationMark, RevocationStamp, StatusMark, Sub,
+    TokenOwner, View, WriteVector, status,
 };
 use crate::time::Wall;
 
@@ -62,18 +61,6 @@ credential_kinds! {
     NodeInvitation,
 }
 
-impl CredentialKind {
-    /// Whether a credential of this kind can be valid for longer than a cutoff is kept. It must then depend on marks.
-    fn outlives_cutoffs(self) -> bool {
-        use CredentialKind::*;
-        match self {
-            KnownBrowser | Consent | AppPassword | LdapBinding | ApiToken => true,
-            Session | SignInTicket | TrustedBrowser | SiteCookie | Grant | AccessToken => false,
-            Link | EmailLink | UserInvitation | NodeInvitation => false,
-        }
-    }
-}
-
 /// Why a credential is not accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CredentialRejection {
@@ -100,19 +87,16 @@ pub(crate) type Validity = Result<(), CredentialRejection>;
 
 /// A credential whose authenticity is established.
 pub(crate) trait Revocable {
-    const KIND: CredentialKind;
-
     /// Requires everything on which the credential depends. The first unmet requirement is the reason for a rejection.
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity;
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity;
 }
 
 /// The conditions on which a credential can depend. Only the validator creates this.
 pub(crate) struct Requirements<'a> {
     view: &'a View,
     now: Wall,
-    /// True while a credential that outlives cutoffs has not required a mark.
-    needs_revocation_mark: bool,
-    /// Whether the result grants access. A due offboarding then applies even before the node has written it.
+    /// Whether the result grants access. A due offboarding and an announced revocation then apply before they are
+    /// written or received.
     grants_access: bool,
 }
 
@@ -134,26 +118,13 @@ impl View {
         self.entries.contains(&EntryId::session(sid))
     }
 
-    fn evaluate_dependencies<C: Revocable>(&self, credential: &C, now: Wall, grants_access: bool) -> Validity {
-        let lacks_mark = C::KIND.outlives_cutoffs();
-        credential.dependencies(&mut Requirements {
-            view: self,
-            now,
-            needs_revocation_mark: lacks_mark,
-            grants_access,
-        })
+    fn evaluate_dependencies(&self, credential: &impl Revocable, now: Wall, grants_access: bool) -> Validity {
+        credential.dependencies(&Requirements { view: self, now, grants_access })
     }
 
-    /// Whether a cutoff revokes a stored credential that was created at this time. A much older cutoff does not count,
-    /// because it may already have expired on the creating node.
-    pub(in crate::state) fn is_revoked_by_recent_cutoff(
-        &self,
-        subjects: &[CutoffSubject<'_>],
-        known: &str,
-        created: Wall,
-    ) -> bool {
-        self.is_revoked_by_cutoff(subjects, &KnownCutoffs::from_text(known))
-            && self.has_cutoff_after(subjects, created.before(MAX_STAY_TTL))
+    /// Whether one of the marks has a revocation that the stamp lacks. This never grants access.
+    pub fn has_revocation_since(&self, marks: &[RevocationMark<'_>], stamp: &RevocationStamp) -> bool {
+        Requirements { view: self, now: self.read.wall, grants_access: false }.unrevoked(marks, stamp).is_err()
     }
 }
 
@@ -191,42 +162,64 @@ impl Requirements<'_> {
         require(!self.view.is_grant_revoked(grant), CredentialRejection::Revoked)
     }
 
-    /// The subjects have no bulk revocations (cutoffs) but those that were `known` at issuance.
-    pub(crate) fn no_new_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &KnownCutoffs) -> Validity {
-        // A credential that outlives cutoffs must require its marks first.
-        debug_assert!(!self.needs_revocation_mark);
-        require(!self.view.is_revoked_by_cutoff(subjects, known), CredentialRejection::Revoked)
+    /// The marks have no revocations but those in the stamp of a cookie, token or link.
+    pub(crate) fn unrevoked(&self, marks: &[RevocationMark<'_>], stamp: &RevocationStamp) -> Validity {
+        self.compare_stamp(marks, stamp, StampOrigin::Presented)
     }
 
-    /// Like [`Self::no_new_cutoffs`], but ignores cutoffs that may have expired before the credential was `created`.
-    pub(crate) fn no_recent_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &str, created: Wall) -> Validity {
-        require(!self.view.is_revoked_by_recent_cutoff(subjects, known, created), CredentialRejection::Revoked)
+    /// Like [`Self::unrevoked`], for a credential that is stored in a cell.
+    pub(crate) fn unrevoked_since_stored(
+        &self,
+        marks: &[RevocationMark<'_>],
+        stamp: &RevocationStamp,
+        created: Wall,
+    ) -> Validity {
+        self.compare_stamp(marks, stamp, StampOrigin::Stored { created })
     }
 
-    /// Compares timestamps, for a credential that does not record the cutoffs of these subjects.
-    pub(crate) fn no_cutoff_since(&self, subjects: &[CutoffSubject<'_>], issued: Wall) -> Validity {
-        require(!self.view.has_cutoff_after(subjects, issued), CredentialRejection::Revoked)
+    fn compare_stamp(&self, marks: &[RevocationMark<'_>], stamp: &RevocationStamp, origin: StampOrigin) -> Validity {
+        // A credential that records nothing for a mark knew none of its writes.
+        let none = VersionVector::new();
+        let parts = || marks.iter().enumerate().map(|(at, mark)| (*mark, stamp.0.get(at).map_or(&none, |it| &it.0)));
+
+        let is_revoked = parts().any(|(mark, known)| self.view.is_revoked_by(mark, known, origin));
+        require(!is_revoked, CredentialRejection::Revoked)?;
+        let is_awaiting = |(mark, known)| self.view.awaits_revocation(mark, known, self.now);
+        require(!(self.grants_access && parts().any(is_awaiting)), CredentialRejection::Unavailable)
     }
 
-    /// The mark has no writes but those that were `known` at issuance.
-    pub(crate) fn unchanged_mark(&mut self, mark: RevocationMark<'_>, known: &KnownWrites) -> Validity {
-        self.needs_revocation_mark = false;
-        require(self.view.is_mark_unchanged(mark, known), CredentialRejection::Revoked)
+    /// Compares timestamps, for a credential whose stamp does not cover these marks.
+    pub(crate) fn no_revocation_since(&self, marks: &[RevocationMark<'_>], issued: Wall) -> Validity {
+        let earlier = |mark: &RevocationMark<'_>| {
+            let all = self.view.revocations(*mark).0;
+            WriteVector(all.iter().filter(|(_, timestamp)| Hlc(*timestamp).wall() <= issued).collect())
+        };
+        self.unrevoked(marks, &RevocationStamp(marks.iter().map(earlier).collect()))
     }
 
-    /// Like [`Self::unchanged_mark`], for several. A mark without an entry in `known` must have no writes.
-    pub(crate) fn unchanged_marks(&mut self, marks: &[RevocationMark<'_>], known: &[KnownWrites]) -> Validity {
+    /// The member of a collection of denials was not revoked individually.
+    pub(crate) fn not_denied(&self, denials: Collection, id: &str) -> Validity {
+        require(!self.view.is_denied(denials, id), CredentialRejection::Revoked)
+    }
+
+    /// The status has no writes but those that were `known` at issuance.
+    pub(crate) fn unchanged_status(&self, mark: StatusMark<'_>, known: &KnownWrites) -> Validity {
+        require(self.view.is_status_unchanged(mark, known), CredentialRejection::Revoked)
+    }
+
+    /// Like [`Self::unchanged_status`], for several. A status without an entry in `known` must have no writes.
+    pub(crate) fn unchanged_statuses(&self, marks: &[StatusMark<'_>], known: &[KnownWrites]) -> Validity {
         let none = KnownWrites::default();
         marks
             .iter()
             .enumerate()
-            .try_for_each(|(index, mark)| self.unchanged_mark(*mark, known.get(index).unwrap_or(&none)))
+            .try_for_each(|(at, mark)| self.unchanged_status(*mark, known.get(at).unwrap_or(&none)))
     }
 
-    /// Compares timestamps, for a credential from an older build, which does not record these marks.
-    pub(crate) fn no_mark_since(&mut self, marks: &[RevocationMark<'_>], issued: Wall) -> Validity {
-        self.needs_revocation_mark = false;
-        require(!marks.iter().any(|mark| self.view.is_revoked_since(*mark, issued)), CredentialRejection::Revoked)
+    /// Compares timestamps, for a credential from an older build, which does not record these statuses.
+    pub(crate) fn no_status_change_since(&self, marks: &[StatusMark<'_>], issued: Wall) -> Validity {
+        let has_changed = marks.iter().any(|mark| self.view.has_status_changed_since(*mark, issued));
+        require(!has_changed, CredentialRejection::Revoked)
     }
 
     /// The user exists and is enabled.
@@ -239,14 +232,9 @@ impl Requirements<'_> {
     }
 
     /// The user has existed and been enabled without interruption since this record was made.
-    pub(crate) fn owner_never_disabled(&mut self, owner: &TokenOwner) -> Validity {
-        self.unchanged_mark(RevocationMark::UserStatus(&owner.user), &owner.status)?;
+    pub(crate) fn owner_never_disabled(&self, owner: &TokenOwner) -> Validity {
+        self.unchanged_status(StatusMark::UserStatus(&owner.user), &owner.status)?;
         self.enabled_user(&owner.user, owner.sub)
-    }
-
-    /// The account of the credential's creator has had no recoveries but those that were `known` at its creation.
-    pub(crate) fn creator_not_recovered(&mut self, user: &str, known: Option<&KnownWrites>) -> Validity {
-        self.unchanged_mark(RevocationMark::Recovery(user), known.unwrap_or(&KnownWrites::default()))
     }
 
     /// The SCIM source exists, and was not removed and added again.
@@ -273,26 +261,9 @@ impl Requirements<'_> {
         require(matches!(validity, Ok(()) | Err(CredentialRejection::Expired)), CredentialRejection::Revoked)
     }
 
-    /// The sessions of the credential's creator were not revoked, except by the setup of a first factor. `known` has
-    /// the encoding of [`CutoffVector`]; without it, timestamps are compared.
-    pub(crate) fn creator_sessions_not_revoked(&self, user: &str, known: Option<&[u8]>, created: Wall) -> Validity {
-        let known = known.map(|known| CutoffVector::from_bytes(known).unwrap_or_default());
-        let cutoffs = self.view.cutoff_names(CutoffSubject::User(user));
-        let recorded = known.iter().flat_map(|known| known.0.iter());
-        let mut counted = cutoffs.0.iter().chain(recorded).filter(|(author, _)| author.node != FIRST_FACTOR_AUTHOR);
-        let is_known = |(author, number)| match &known {
-            Some(known) => {
-                known.0.get(author) >= number
-                    && !self.view.awaited_mark_arrived(CutoffSubject::User(user), known, author)
-            }
-            None => Hlc(number).wall() <= created,
-        };
-        require(counted.all(is_known), CredentialRejection::Revoked)
-    }
-
-    /// One of the writes that gave the creator their role is still in effect. `known` has the encoding of [`CutoffVector`].
+    /// One of the writes that gave the creator their role is still in effect. `known` has the encoding of [`WriteVector`].
     pub(crate) fn creator_keeps_role(&self, user: &str, known: &[u8]) -> Validity {
-        let known = CutoffVector::from_bytes(known).unwrap_or_default();
+        let known = WriteVector::from_bytes(known).unwrap_or_default();
         let groups = [self.view.admin_group(), self.view.helper_group()];
         let mut writes = groups.into_iter().flat_map(|group| self.view.membership_writes(user, group));
         // Comparing writes, instead of the current membership, keeps a role that was removed and granted again from

@@ -14,7 +14,7 @@ use crate::time::Wall;
 const MINUTE_S: u64 = 60;
 const HOUR_S: u64 = 3600;
 const DAY_S: u64 = 24 * HOUR_S;
-/// Cutoffs, sign-outs and keys are kept for fixed times that cover this lifetime. They must never depend on the current
+/// Sign-outs and keys are kept for fixed times that cover this lifetime. They must never depend on the current
 /// setting, because a former or concurrent one may be longer.
 const MAX_LIFETIME_S: u64 = MAX_STAY_TTL.as_secs();
 

@@ -16,14 +16,14 @@ use super::value::Value;
 use crate::fault::Invalid;
 use crate::state::{
     Alias, AliasOwner, ApiToken, AppCertificates, AppDenial, AppHost, AppLogo, AppOrigin, AppPassword, AppRule,
-    AppliedMark, Authenticator, Client, ClientSecret, ClusterPolicies, Consent, Credential, DeletedApp,
-    DeliveryRecord, EmailChange, Enrolments, ExchangeRule, Exposure, FactorResets, FailoverRecord, FilePolicyStart,
-    FormerSubjects, Group, ImportMarker, ImportedPassword, ImportedSecret, InvitationUse, MailQueueRecord,
-    McpServerMark, Membership, OffboardingRecord, OffboardingSchedule, OpenRemoval, Ownership, Passkey,
-    PasskeyHandle, PendingReview, Profile, ProvisionedGroup, ProvisionedUser, ProvisioningMark, RecoveryCodes,
-    RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope, SentInvitation, SharedSecrets, SiteLogo, StoredSection,
-    Sub, SubjectOwner, SubjectSalt, TotpKey, TrustedIssuer, UnmanagedAccount, UpstreamIdentity, UserInvitation,
-    UsersFileMarker, WebhookLog, WebhookProgress, WrappingKeyMeta, status,
+    AppliedMark, Authenticator, Client, ClientSecret, ClusterPolicies, Consent, ConvertedCutoffs, Credential,
+    DeletedApp, DeliveryRecord, EmailChange, Enrolments, ExchangeRule, Exposure, FactorResets, FailoverRecord,
+    FilePolicyStart, FormerSubjects, Group, ImportMarker, ImportedPassword, ImportedSecret, InvitationUse,
+    MailQueueRecord, McpServerMark, Membership, OffboardingRecord, OffboardingSchedule, OpenRemoval, Ownership,
+    Passkey, PasskeyHandle, PendingReview, Profile, ProvisionedGroup, ProvisionedUser, ProvisioningMark,
+    RecoveryCodes, RevocationMark, RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope, SentInvitation,
+    SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner, SubjectSalt, TotpKey, TrustedIssuer, UnmanagedAccount,
+    UpstreamIdentity, UserInvitation, UsersFileMarker, WebhookLog, WebhookProgress, WrappingKeyMeta, status,
 };
 
 /// All collections that this build knows. Values in any other collection are stored and replicated, but never read.
@@ -70,7 +70,9 @@ pub const COLLECTIONS: &[CollectionInfo] = &[
     typed_collection::<ApiToken>(By(guard::guard_api_token)),
     denial_collection(status::API_TOKENS, "api_token_statuses", Ordinary),
     typed_collection::<AppPassword>(By(guard::guard_app_password)),
-    denial_collection(status::APP_PASSWORDS, "app_password_statuses", By(guard::guard_app_password_status)),
+    denial_collection(status::APP_PASSWORDS, "app_password_statuses", Ordinary),
+    denial_collection(RevocationMark::COLLECTION, "revocation_marks", By(guard::guard_revocation_mark)),
+    CollectionInfo { guard: NoToken, ..progress_collection::<ConvertedCutoffs>() },
     typed_collection::<Alias>(By(guard::guard_alias)),
     typed_collection::<AliasOwner>(Ordinary),
     typed_collection::<EmailChange>(Account),

@@ -5,7 +5,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::crdt::{Entry, EntryFit, Fingerprint, Incarnation, NodeId, ReplicaId, VersionVector};
+use crate::crdt::{Entry, Fingerprint};
 use crate::hex;
 use crate::state::apps::app_sessions;
 use crate::state::cluster::roster;
@@ -29,8 +29,8 @@ impl EntryKind {
     pub const TOKEN: EntryKind = EntryKind(1);
     /// A session that ended, by its id.
     pub const SESSION: EntryKind = EntryKind(2);
-    /// A subject's cutoffs, by a hash of the subject. A session or token that does not record them as known is
-    /// revoked.
+    /// A bulk revocation of store version 2. It is only loaded in order to be
+    /// [converted](crate::state::ConvertedCutoffs).
     pub const CUTOFF: EntryKind = EntryKind(3);
     /// The redemption of a grant's code.
     pub const REDEMPTION: EntryKind = EntryKind(4);
@@ -59,11 +59,12 @@ impl EntryKind {
     pub const DELIVERED_LOGOUT: EntryKind = EntryKind(17);
     /// A form that has been applied, by a hash of its ID and its input.
     pub const SUBMISSION: EntryKind = EntryKind(20);
+    /// A [notice](crate::state::RevocationNotice) of a revocation. The ID consists of hashes of its mark and its replica.
+    pub const REVOCATION_NOTICE: EntryKind = EntryKind(21);
     /// All kinds that this build knows.
     pub const ALL: &[EntryKind] = &[
         EntryKind::TOKEN,
         EntryKind::SESSION,
-        EntryKind::CUTOFF,
         EntryKind::REDEMPTION,
         EntryKind::USER_CODE,
         EntryKind::ROTATION,
@@ -77,6 +78,7 @@ impl EntryKind {
         EntryKind::APP_SESSIONS,
         EntryKind::DELIVERED_LOGOUT,
         EntryKind::SUBMISSION,
+        EntryKind::REVOCATION_NOTICE,
     ];
 }
 
@@ -158,7 +160,6 @@ impl fmt::Debug for EntryId {
         match self.kind {
             EntryKind::TOKEN => f.write_str("token/")?,
             EntryKind::SESSION => f.write_str("session/")?,
-            EntryKind::CUTOFF => f.write_str("cutoff/")?,
             EntryKind::REDEMPTION => f.write_str("redemption/")?,
             EntryKind::USER_CODE => f.write_str("user code/")?,
             EntryKind::ROTATION => f.write_str("rotation/")?,
@@ -172,6 +173,7 @@ impl fmt::Debug for EntryId {
             EntryKind::APP_SESSIONS => f.write_str("app sessions/")?,
             EntryKind::DELIVERED_LOGOUT => f.write_str("delivered logout/")?,
             EntryKind::SUBMISSION => f.write_str("submission/")?,
+            EntryKind::REVOCATION_NOTICE => f.write_str("notice/")?,
             EntryKind(kind) => write!(f, "kind {kind}/")?,
         }
         hex::write_id(&self.id, f)
@@ -193,14 +195,6 @@ impl EntryValue {
     pub(crate) fn is_within_limit(&self) -> bool {
         self.bytes().len() <= MAX_ENTRY_BYTES
     }
-
-    /// The value that a stored row stands for. Stored cutoffs may have more names than a join keeps.
-    pub(crate) fn from_stored(kind: EntryKind, bytes: &[u8]) -> EntryValue {
-        match kind == EntryKind::CUTOFF && bytes.len() > MAX_ENTRY_BYTES {
-            true => CutoffVector::decode(bytes).unwrap_or_default().bounded().write(),
-            false => EntryValue::new(bytes),
-        }
-    }
 }
 
 impl Entry for EntryId {
@@ -215,11 +209,6 @@ impl Entry for EntryId {
             // A withheld value gives way to one that replicates, or the digests would differ until it expires.
             _ if one.is_within_limit() != other.is_within_limit() => {
                 if one.is_within_limit() { one } else { other }.clone()
-            }
-            EntryKind::CUTOFF => {
-                let mut names = CutoffVector::read(one).unwrap_or_default();
-                names.0.join(&CutoffVector::read(other).unwrap_or_default().0);
-                names.bounded().write()
             }
             EntryKind::REDEMPTION => grant::merge_redemptions(one, other),
             EntryKind::USER_CODE => user_code::merge_entries(one, other),
@@ -238,14 +227,8 @@ impl Entry for EntryId {
         32 + value.bytes().len()
     }
 
-    fn fit(&self, value: &EntryValue) -> EntryFit {
-        if !value.is_within_limit() {
-            EntryFit::Withheld
-        } else if self.kind == EntryKind::CUTOFF && value.bytes().starts_with(&SATURATED_AUTHOR.node.0) {
-            EntryFit::Saturated
-        } else {
-            EntryFit::WithinLimit
-        }
+    fn is_withheld(&self, value: &EntryValue) -> bool {
+        !value.is_within_limit()
     }
 }
 
@@ -259,75 +242,5 @@ impl Fingerprint for EntryId {
 impl Fingerprint for EntryValue {
     fn fingerprint(&self, sink: &mut dyn FnMut(&[u8])) {
         sink(self.bytes());
-    }
-}
-
-/// A set of cutoffs, as the greatest number from each replica that wrote one. It includes all of that replica's
-/// earlier cutoffs.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CutoffVector(pub VersionVector);
-
-/// The length of a cutoff's name, which consists of the node id, the incarnation and a number.
-const CUTOFF_ID_BYTES: usize = 32;
-/// The most names in the cutoffs of one subject.
-const MAX_CUTOFF_NAMES: usize = MAX_ENTRY_BYTES / CUTOFF_ID_BYTES;
-/// The author of the one name that replaces too many. No credential can record it, so it revokes all of them.
-const SATURATED_AUTHOR: ReplicaId = ReplicaId { node: NodeId(*b"too many cutoffs"), incarnation: Incarnation(0) };
-
-impl CutoffVector {
-    /// The name of a new cutoff of this replica.
-    pub fn singleton(replica: ReplicaId, number: u64) -> CutoffVector {
-        let mut names = VersionVector::new();
-        names.raise(replica, number);
-        CutoffVector(names)
-    }
-
-    /// The names in a value.
-    pub fn read(value: &EntryValue) -> Option<CutoffVector> {
-        CutoffVector::decode(value.bytes())
-    }
-
-    /// The names that a credential records in these bytes.
-    pub fn from_bytes(bytes: &[u8]) -> Option<CutoffVector> {
-        let mut names = CutoffVector::decode(bytes)?;
-        if names.0.get(SATURATED_AUTHOR) > 0 {
-            names.0 = names.0.iter().filter(|(author, _)| *author != SATURATED_AUTHOR).collect();
-        }
-        Some(names)
-    }
-
-    /// Replaces too many names by one that revokes everything. Dropping any name would make a credential valid again.
-    fn bounded(self) -> CutoffVector {
-        if self.0.len() <= MAX_CUTOFF_NAMES && self.0.get(SATURATED_AUTHOR) == 0 {
-            return self;
-        }
-        // The number remains the time of the latest cutoff, on which the entry's renewal depends.
-        let latest = self.0.iter().map(|(_, number)| number).max().unwrap_or_default();
-        CutoffVector::singleton(SATURATED_AUTHOR, latest)
-    }
-
-    fn decode(bytes: &[u8]) -> Option<CutoffVector> {
-        let (names, rest) = bytes.as_chunks::<CUTOFF_ID_BYTES>();
-        let mut vector = VersionVector::new();
-        for name in names {
-            let number = |at: usize| u64::from_be_bytes(std::array::from_fn(|index| name[at + index]));
-            let node = NodeId(std::array::from_fn(|index| name[index]));
-            let replica = ReplicaId { node, incarnation: Incarnation(number(16)) };
-            vector.raise(replica, number(24));
-        }
-        rest.is_empty().then_some(CutoffVector(vector))
-    }
-
-    /// The names as bytes, in the order of the replicas.
-    pub fn to_bytes(&self) -> Vec<u8> {
-        let name = |(replica, number): (ReplicaId, u64)| {
-            [&replica.node.0[..], &replica.incarnation.0.to_be_bytes(), &number.to_be_bytes()].concat()
-        };
-        self.0.iter().flat_map(name).collect()
-    }
-
-    /// The value of an entry that holds these cutoff names.
-    pub fn write(&self) -> EntryValue {
-        EntryValue::new(&self.to_bytes())
     }
 }

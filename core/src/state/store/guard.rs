@@ -8,8 +8,8 @@ use crate::state::settings::general::AUDIT_RETENTION;
 use crate::state::users::external_users::AWAITING_APPROVAL_PREFIX;
 use crate::state::{
     ApiToken, AppPassword, Client, CollectionValue, Exposure, GeneralSection, Group, Membership, Namespace,
-    ObjectKind, OffboardingSchedule, Ownership, Passkey, Permission, Profile, StoredSection, TokenGrant,
-    UpstreamIdentity, Value, View, status,
+    ObjectKind, OffboardingSchedule, Ownership, Passkey, Permission, Profile, RevocationMark, StoredSection,
+    TokenGrant, UpstreamIdentity, Value, View, status,
 };
 
 const NEEDS_CHANGE: &[Permission] = &[Permission::Change];
@@ -182,11 +182,22 @@ pub(super) fn guard_api_token(state: &View, id: &str, value: Option<&Value>) -> 
 }
 
 pub(super) fn guard_app_password(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
-    if value.is_some() { DENIED_TO_API_TOKENS } else { guard_app_password_status(state, id, None) }
+    if value.is_some() {
+        DENIED_TO_API_TOKENS
+    } else {
+        permissions_to_revoke_app_passwords(state, AppPassword::user_of(id))
+    }
 }
 
-pub(super) fn guard_app_password_status(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
-    if state.has_role(AppPassword::user_of(id)) { NEEDS_CHANGE } else { &[Permission::RevokeAppPasswords] }
+pub(super) fn guard_revocation_mark(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
+    match RevocationMark::from_id(id) {
+        Some(RevocationMark::AppPasswords(user)) => permissions_to_revoke_app_passwords(state, user),
+        _ => NEEDS_CHANGE,
+    }
+}
+
+fn permissions_to_revoke_app_passwords(state: &View, user: &str) -> &'static [Permission] {
+    if state.has_role(user) { NEEDS_CHANGE } else { &[Permission::RevokeAppPasswords] }
 }
 
 pub(super) fn guard_section(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {

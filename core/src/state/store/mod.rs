@@ -16,6 +16,7 @@ pub mod text;
 mod value;
 mod value_storage;
 mod view;
+mod write_vector;
 
 pub use cell_id::CellId;
 pub use collection::CrudCollection;
@@ -23,7 +24,7 @@ pub use collection::{
     COLLECTIONS, Collection, CollectionInfo, CollectionValue, ConflictRule, CrudOperations, schema_of,
 };
 pub(crate) use entry::MAX_UNKNOWN_VALUES;
-pub use entry::{CutoffVector, EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES};
+pub use entry::{EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES};
 pub use guard::Guard;
 pub use missing_data::{DataKey, LookupQuorum, MissingData};
 pub use oversized::OversizedValue;
@@ -31,3 +32,4 @@ pub(crate) use oversized::{check_cell_limits, check_entry_limit};
 pub use read::{TokenKey, User};
 pub use value::Value;
 pub use view::{Identity, JwsSigner, Readiness, RejectedInvitee, Signer, View};
+pub use write_vector::WriteVector;

@@ -1,11 +1,8 @@
 //! Checks replicated values against the sizes that peers accept, and lists the stored values that exceed them.
 
 use crate::config::{MAX_CELL_ID_BYTES, MAX_VALUE_BYTES};
-use crate::crdt::EntryFit;
 use crate::fault::Invalid;
-use crate::state::{
-    CellId, Client, CollectionValue, CutoffSubject, EntryId, EntryValue, MAX_ENTRY_BYTES, Sub, Value, View,
-};
+use crate::state::{CellId, EntryValue, MAX_ENTRY_BYTES, Value, View};
 
 /// The number of characters by which an alarm names a cell.
 const SHOWN_CHARS: usize = 100;
@@ -13,9 +10,6 @@ const SHOWN_CHARS: usize = 100;
 /// A value that does not replicate as it was written, by its name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OversizedValue {
-    /// A subject that has too many cutoffs, so that all its credentials are rejected: a login name, a client ID, `*` for
-    /// the whole cluster, or else the ID of the entry.
-    Cutoffs(String),
     /// An expiring entry that applies only on this node.
     Entry(String),
     /// A cell that this node has discarded since it started.
@@ -44,10 +38,7 @@ pub(super) fn check_size(field: &'static str, encoded: &[u8], max: usize) -> Res
 impl View {
     /// The values that exceed the sizes that peers accept. This takes no time if there are none.
     pub fn oversized_values(&self) -> impl Iterator<Item = OversizedValue> {
-        let entries = self.entries.over_limit().map(|(id, fit)| match fit {
-            EntryFit::Saturated => OversizedValue::Cutoffs(self.cutoff_subject_name(*id)),
-            EntryFit::Withheld | EntryFit::WithinLimit => OversizedValue::Entry(format!("{id:?}")),
-        });
+        let entries = self.entries.withheld().map(|id| OversizedValue::Entry(format!("{id:?}")));
         let name = |cell: &CellId| format!("{cell:?}").chars().take(SHOWN_CHARS).collect();
         entries.chain(self.merges.oversized.iter().map(move |cell| OversizedValue::Cell(name(cell))))
     }
@@ -60,14 +51,5 @@ impl View {
     /// Notes that a cell exceeds the limits.
     pub(crate) fn record_oversized_cell(&mut self, cell: CellId) {
         self.merges.oversized.insert(cell);
-    }
-
-    /// The ID of a subject's cutoffs is a hash, so each known subject is tried.
-    fn cutoff_subject_name(&self, id: EntryId) -> String {
-        let apps = self.ids(Client::COLLECTION, "").map(|app| (CutoffSubject::Client(app), &**app));
-        let users = self.ids(Sub::COLLECTION, "").map(|user| (CutoffSubject::User(user), &**user));
-        let mut subjects = [(CutoffSubject::Everybody, "*")].into_iter().chain(apps).chain(users);
-        let found = subjects.find(|(subject, _)| subject.entry() == id);
-        found.map_or_else(|| format!("{id:?}"), |(_, name)| name.to_owned())
     }
 }

@@ -16,7 +16,7 @@ pub(crate) const SAML_CERTIFICATES: Collection = Collection(58);
 pub const USERS: Collection = Collection(11);
 /// Denials of API tokens, which were revoked. They are never lifted.
 pub(crate) const API_TOKENS: Collection = Collection(39);
-/// Permanent marks, each of whose writes revokes a user's existing app passwords or other long-lived credentials.
+/// The names of deleted users, and the permanent revocations of store version 2.
 pub const APP_PASSWORDS: Collection = Collection(50);
 /// Denials of reusable invitations, which were revoked.
 pub(crate) const INVITATIONS: Collection = Collection(46);

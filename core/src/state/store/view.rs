@@ -52,7 +52,7 @@ pub struct View {
     pub pinned: OrdMap<NodeId, Arc<PinnedPeer>>,
     /// The members of the cluster, according to the statements that lead back to its cluster key.
     pub roster: Arc<Roster>,
-    /// Expiring entries: revoked tokens, ended sessions, cutoffs.
+    /// Expiring entries: revoked tokens, ended sessions and notices of revocations.
     pub entries: ExpiringMap<EntryId>,
     /// The keys that verify tokens, by `kid`: those of all admitted nodes together, as `/jwks` serves them.
     pub token_keys: OrdMap<Arc<str>, Arc<TokenKey>>,

@@ -8,8 +8,8 @@ use crate::fault::Invalid;
 use crate::state::name::email_address;
 use crate::state::text::check_text;
 use crate::state::{
-    Collection, CollectionValue, Credential, CredentialKind, CredentialRejection, CutoffSubject, KnownCutoffs,
-    Namespace, Requirements, Revocable, Sub, UpstreamIdentity, Validity, View,
+    Collection, CollectionValue, Credential, CredentialRejection, Namespace, Requirements, Revocable, RevocationMark,
+    RevocationStamp, Sub, UpstreamIdentity, Validity, View,
 };
 use crate::time::Wall;
 
@@ -34,7 +34,7 @@ pub struct EmailChange {
     /// When the link expires.
     #[n(4)]
     pub expires: Wall,
-    /// The known cutoffs of [`EmailChange::cutoff_subjects`], as text.
+    /// The stamp for [`EmailChange::revocation_marks`], as text.
     #[n(5)]
     pub known: String,
 }
@@ -51,9 +51,9 @@ pub enum ProfileSource<'a> {
 }
 
 impl EmailChange {
-    /// The subjects whose cutoffs invalidate a user's request.
-    pub fn cutoff_subjects(user: &str) -> [CutoffSubject<'_>; 3] {
-        [CutoffSubject::Everybody, CutoffSubject::User(user), CutoffSubject::Mailbox(user)]
+    /// The marks that revoke a user's request.
+    pub fn revocation_marks(user: &str) -> [RevocationMark<'_>; 3] {
+        [RevocationMark::Cluster, RevocationMark::User(user), RevocationMark::Mailbox(user)]
     }
 }
 
@@ -72,12 +72,10 @@ impl CollectionValue for EmailChange {
 
 /// A request with its user's key.
 impl Revocable for (&str, &EmailChange) {
-    const KIND: CredentialKind = CredentialKind::EmailLink;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         let (user, change) = *self;
         require.unexpired(change.expires)?;
-        require.no_new_cutoffs(&EmailChange::cutoff_subjects(user), &KnownCutoffs::from_text(&change.known))?;
+        require.unrevoked(&EmailChange::revocation_marks(user), &RevocationStamp::from_text(&change.known))?;
         require.enabled_user(user, change.sub)
     }
 }
@@ -87,7 +85,7 @@ impl View {
     pub fn pending_email(&self, name: &str, now: Wall) -> Option<&EmailChange> {
         let user = self.user(name)?;
         let pending = self.of_user::<EmailChange>(name, name)?;
-        // A first address is set without a cutoff, and older builds never write one.
+        // A first address is set without a revocation, and older builds never write one.
         let is_superseded = user.profile.email != pending.former;
         let is_allowed = self.may_choose_address(name, &pending.address);
         (is_allowed && !is_superseded && self.recorded_validity(&(name, pending), now).is_ok()).then_some(pending)

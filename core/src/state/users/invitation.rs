@@ -1,8 +1,7 @@
 //! Reusable invitations, with which visitors create their own accounts.
 //!
 //! An invitation is written once. Each use and the revocation are separate replicated values, so a merge loses none
-//! of them. Bulk revocations (cutoffs) also apply to it, because it expires before any cutoff that was written during
-//! its lifetime is forgotten.
+//! of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,8 +15,8 @@ use crate::config::{MAX_INVITATION_GROUPS, MAX_INVITATION_USES};
 use crate::fault::Invalid;
 use crate::state::text::{check_name, check_text};
 use crate::state::{
-    Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject, CutoffVector, Group,
-    KnownCutoffs, KnownWrites, Requirements, Revocable, RevocationMark, Sub, Validity, View, status,
+    Collection, CollectionValue, CredentialRejection, Group, Requirements, Revocable, RevocationMark,
+    RevocationStamp, Sub, Validity, View, WriteVector, status,
 };
 use crate::time::Wall;
 
@@ -45,12 +44,12 @@ pub struct UserInvitation {
     /// The number of accounts that it may create.
     #[n(4)]
     pub max_uses: u32,
-    /// The groups of new users, each with its known cutoffs in the encoding of [`CutoffVector`].
+    /// The groups of new users, each with the stamp for its mark in the encoding of [`WriteVector`].
     #[n(5)]
     pub groups: BTreeMap<String, ByteVec>,
-    /// The known cutoffs of [`CutoffSubject::Everybody`].
+    /// The stamp for [`RevocationMark::Cluster`], in the same encoding.
     #[n(6)]
-    pub cutoffs: ByteVec,
+    pub stamp: ByteVec,
     /// The administrator who created it; `None` for the operator.
     #[n(7)]
     pub creator: Option<InvitationCreator>,
@@ -66,9 +65,9 @@ pub struct InvitationCreator {
     /// The subject identifier.
     #[n(1)]
     pub sub: Sub,
-    /// The user's known cutoffs, in the encoding of [`CutoffVector`].
+    /// The stamp for [`RevocationMark::Creator`], in the encoding of [`WriteVector`].
     #[n(2)]
-    pub cutoffs: ByteVec,
+    pub stamp: ByteVec,
     /// The writes that made the user an administrator, in the same encoding.
     #[n(3)]
     pub role: ByteVec,
@@ -174,34 +173,21 @@ impl CollectionValue for InvitationUse {
 
 /// An invitation with its ID.
 impl Revocable for (&str, &UserInvitation) {
-    const KIND: CredentialKind = CredentialKind::UserInvitation;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+    fn dependencies(&self, require: &Requirements<'_>) -> Validity {
         let (id, invitation) = *self;
-        require.unchanged_mark(RevocationMark::Invitation(id), &KnownWrites::default())?;
+        require.not_denied(status::INVITATIONS, id)?;
         require.unexpired(invitation.expires)?;
-        require.no_new_cutoffs(&[CutoffSubject::Everybody], &KnownCutoffs::from_bytes(&invitation.cutoffs))?;
-        let Some(InvitationCreator { user, sub, cutoffs, role, api_token }) = &invitation.creator else {
+        let unrevoked = |mark, stamp: &[u8]| {
+            require.unrevoked_since_stored(&[mark], &RevocationStamp::from_bytes(stamp), invitation.created)
+        };
+        unrevoked(RevocationMark::Cluster, &invitation.stamp)?;
+        let Some(InvitationCreator { user, sub, stamp, role, api_token }) = &invitation.creator else {
             return Ok(());
         };
         require.enabled_administrator(user, *sub)?;
         require.creator_keeps_role(user, role)?;
-        require.creator_sessions_not_revoked(user, Some(cutoffs), invitation.created)?;
+        unrevoked(RevocationMark::Creator(user), stamp)?;
         api_token.as_ref().map_or(Ok(()), |id| require.creator_token_not_revoked(id))
-    }
-}
-
-/// The part of an invitation that grants one group.
-struct InvitationGroup<'a> {
-    group: &'a str,
-    known_cutoffs: &'a [u8],
-}
-
-impl Revocable for InvitationGroup<'_> {
-    const KIND: CredentialKind = CredentialKind::UserInvitation;
-
-    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        require.no_new_cutoffs(&[CutoffSubject::Group(self.group)], &KnownCutoffs::from_bytes(self.known_cutoffs))
     }
 }
 
@@ -243,9 +229,9 @@ impl View {
         invitation.groups.iter().filter(is_granted).map(|(group, _)| group.clone()).collect_tree()
     }
 
-    /// Whether a group was deleted after these cutoffs were read, even if its name is in use again.
-    pub(crate) fn was_group_deleted_since(&self, group: &str, known_cutoffs: &[u8]) -> bool {
-        self.recorded_validity(&InvitationGroup { group, known_cutoffs }, self.read.wall).is_err()
+    /// Whether a group was deleted after this stamp was taken, even if its name is in use again.
+    pub(crate) fn was_group_deleted_since(&self, group: &str, stamp: &[u8]) -> bool {
+        self.has_revocation_since(&[RevocationMark::Group(group)], &RevocationStamp::from_bytes(stamp))
     }
 
     /// Whether an invitation may add users to this group. The administrator and help desk groups are excluded.
@@ -262,16 +248,11 @@ impl View {
     /// The dependencies of an invitation that this user creates now. `None` unless the user is an active administrator.
     pub(crate) fn invitation_creator(&self, user: &str) -> Option<InvitationCreator> {
         let sub = self.user(user).filter(|known| !known.is_disabled && self.is_admin(user))?.sub;
-        let mut role = CutoffVector::default();
+        let mut role = WriteVector::default();
         for dot in self.membership_writes(user, self.admin_group()) {
             role.0.raise(dot.replica, dot.seq);
         }
-        let cutoffs = self.encoded_cutoffs(CutoffSubject::User(user));
-        Some(InvitationCreator { api_token: None, user: user.to_owned(), sub, cutoffs, role: role.to_bytes().into() })
-    }
-
-    /// The known cutoffs of a subject, as an invitation stores them.
-    pub(crate) fn encoded_cutoffs(&self, subject: CutoffSubject<'_>) -> ByteVec {
-        self.cutoffs(&[subject]).0.first().map(CutoffVector::to_bytes).unwrap_or_default().into()
+        let stamp = self.encoded_stamp(RevocationMark::Creator(user));
+        Some(InvitationCreator { api_token: None, user: user.to_owned(), sub, stamp, role: role.to_bytes().into() })
     }
 }

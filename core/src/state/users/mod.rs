@@ -40,6 +40,7 @@ pub use former_subject::{FormerSubjects, MAX_SUBJECT_BYTES, SubjectOwner, Subjec
 pub use group::{Group, Membership};
 pub use import_marker::ImportMarker;
 pub use invitation::{InvitationCreator, InvitationStatus, InvitationUse, UserInvitation};
+pub(crate) use naming::former_name_cell;
 pub use naming::{NameClaimError, NameClaimant, NameCollision};
 pub use offboarding::{AppSessionEnd, CleanupApp, OffboardingRecord, OffboardingSchedule};
 pub(crate) use roles::RoleGroupConflict;

@@ -10,8 +10,8 @@ use crate::fault::{Invalid, Message};
 use crate::state::name::{check_visible, is_same_name, new_login_name, normalize_name};
 use crate::state::text::{check_name, check_path_segment};
 use crate::state::{
-    AppRule, Client, CollectionValue, Credential, Group, Membership, Namespace, Profile, RevocationMark, Sub,
-    UserRange, UsersFileMarker, View, status,
+    AppRule, CellId, Client, CollectionValue, Credential, Group, Membership, Namespace, Profile, Sub, UserRange,
+    UsersFileMarker, View, status,
 };
 
 /// Usernames that apps, operating systems or mail servers (RFC 2142) treat as privileged.
@@ -114,6 +114,12 @@ impl NameClaimant<'_> {
     fn owns_key(self, key: &str) -> bool {
         self == NameClaimant::Rename(key)
     }
+}
+
+/// The cell that records that a user with this normalized name or alias was deleted.
+pub(crate) fn former_name_cell(name: &str) -> CellId {
+    // Without the separator, the ID would be that of a revocation by an earlier release.
+    CellId::new(status::APP_PASSWORDS, format!("{name}\u{1f}"))
 }
 
 impl View {
@@ -231,21 +237,17 @@ impl View {
     }
 
     /// Whether an unused name may have belonged to a user, for whom apps may still have an account. A deletion by an
-    /// older build leaves only its revocation mark, which can also be written for a name that no user had.
+    /// older build leaves only its revocation, which can also be written for a name that no user had.
     fn may_be_previous_name(&self, name: &str) -> bool {
         self.is_former_name(name)
-            || self.has_revocation_mark(RevocationMark::User(name))
+            || self.value(status::APP_PASSWORDS, name).is_some()
             || self.ids(UsersFileMarker::COLLECTION, "").any(|key| is_same_name(key, name))
     }
 
     /// Whether a user had this normalized name until their deletion or a rename.
     pub(crate) fn is_former_name(&self, name: &str) -> bool {
-        self.has_revocation_mark(RevocationMark::FormerName(name))
-    }
-
-    fn has_revocation_mark(&self, mark: RevocationMark<'_>) -> bool {
-        let (collection, id) = mark.cell();
-        self.value(collection, &id).is_some()
+        let cell = former_name_cell(name);
+        self.value(cell.collection, &cell.id).is_some()
     }
 
     /// Whether a username spells a user's display name, as `gina.may` does for Gina May.

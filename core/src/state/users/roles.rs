@@ -9,7 +9,7 @@ use minicbor::{Decode, Encode};
 use crate::crdt::Cell;
 use crate::fault::Invalid;
 use crate::state::text::check_name;
-use crate::state::{Collection, CollectionValue, CutoffSubject, Group, NodeRecord, Sub, View};
+use crate::state::{Collection, CollectionValue, Group, NodeRecord, RevocationMark, Sub, View};
 
 /// The default of the option `users.admin_group`.
 const DEFAULT_ADMIN_GROUP: &str = "admins";
@@ -174,7 +174,7 @@ impl View {
         // A cluster that is managed only from its hosts has never had an administrator group.
         let expects_one = self.get::<Group>(group).is_some()
             || self.role_revision(0).is_some()
-            || !self.cutoffs(&[CutoffSubject::Group(group)]).is_empty()
+            || !self.revocations(RevocationMark::Group(group)).0.is_empty()
             || self.get::<Group>(DEFAULT_ADMIN_GROUP).is_some_and(|former| former.protected == Some(true));
         expects_one && !self.has_effective_member(group)
     }

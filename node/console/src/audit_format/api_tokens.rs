@@ -14,9 +14,7 @@ impl AuditFormatter<'_> {
         let name = event.details["name"].as_str().or(stored).unwrap_or(id);
         Some(match (event.action, collection) {
             ("create_api_token", _) => [text.created(event.subject), text.not_created(event.subject)],
-            ("changed", "api_token_statuses") if id == &*ApiToken::reset_cell().id => {
-                [text.all_revoked(), text.all_revoked()]
-            }
+            ("changed", "api_token_statuses") if id == "all" => [text.all_revoked(), text.all_revoked()],
             ("revoke_api_token", _) | ("changed", "api_token_statuses") => {
                 [text.revoked(name), text.not_changed(name)]
             }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use serde_json::Value;
 use symbolon_base::ports::AUTHENTICATING_ACTIONS;
 use symbolon_core::crdt::NodeId;
-use symbolon_core::state::{Client, Group, Scope, View};
+use symbolon_core::state::{Client, Group, RevocationMark, Scope, View};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_core::wire::audit_subject::{LinkKind, SubjectParts, split_user_record};
@@ -283,7 +283,29 @@ impl AuditFormatter<'_> {
                 let (who, app) = (user(name), if id.is_empty() { self.text.trail.some_app() } else { app(id) });
                 [done.app_allowed(&who, &app), refused.app_allowed(who, app)]
             }
+            "changed" if event.collection == "revocation_marks" => return self.describe_revocation(event),
             _ => return self.describe_parts(event),
+        })
+    }
+
+    /// The sentences for a revocation that a peer made.
+    fn describe_revocation(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+        let (done, refused) = (&self.text.actions, &self.text.refusals);
+        let id = Vec::from_iter(event.parts?.record()?.1.iter().map(String::as_str));
+        let who = |user: &str| self.render_user(event, user);
+
+        Some(match RevocationMark::from_parts(&id)? {
+            RevocationMark::Cluster => [done.everything_ended(), refused.everything_ended()],
+            RevocationMark::User(user) => [done.sessions_ended(who(user)), refused.session_ended(who(user))],
+            RevocationMark::AppPasswords(user) => {
+                let text = &self.text.app_password_events;
+                [text.all_revoked(who(user)), text.not_revoked(who(user))]
+            }
+            RevocationMark::Access { user, client } => {
+                let app = &self.render_entity(&format!("clients/{client}"));
+                [done.access_removed(app, who(user)), refused.access_removed(app, who(user))]
+            }
+            _ => return None,
         })
     }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use symbolon_core::login::LoginFault;
 use symbolon_core::request::{AuditDetails, Context, Outcome, Question, SubjectParts, Unavailable};
-use symbolon_core::state::{CutoffSubject, KnownCutoffs, View};
+use symbolon_core::state::{RevocationMark, RevocationStamp, View};
 use symbolon_core::time::{Tick, Wall};
 use tokio::sync::Notify;
 
@@ -194,9 +194,9 @@ impl AttemptSource {
     }
 }
 
-/// Identifies the set of a user's known browsers. A cutoff invalidates their cookies, and so starts a new set.
+/// Identifies the set of a user's known browsers. A revocation invalidates their cookies, and so starts a new set.
 fn known_browsers_key(view: &View, user: &str) -> (String, String) {
-    (user.to_owned(), KnownCutoffs(vec![view.cutoff_names(CutoffSubject::User(user))]).to_text())
+    (user.to_owned(), RevocationStamp(vec![view.revocations(RevocationMark::User(user))]).to_text())
 }
 
 /// The tokens of one attempt. Dropping the reservation returns them, unless the attempt was a wrong guess.

@@ -18,6 +18,7 @@ const SOURCES: &[CauseSource] = &[
     super::dependencies::causes,
     super::oversized::causes,
     super::provider_admission::causes,
+    super::revocations::causes,
     crate::tasks::delivery::refused_changes::causes,
 ];
 

@@ -14,6 +14,7 @@ mod protocol_alarms;
 pub mod provider_admission;
 pub mod readiness_query;
 pub mod redundancy;
+mod revocations;
 pub mod scim_health;
 pub(crate) mod settings_probe;
 

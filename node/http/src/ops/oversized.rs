@@ -18,12 +18,6 @@ pub(super) fn causes(_: &App, view: &View) -> Vec<AlarmCause> {
 
 fn describe(value: &OversizedValue) -> Message {
     match value {
-        OversizedValue::Cutoffs(name) => Message::new(
-            "oversized_cutoffs",
-            "{name:?} has too many revocations, so all its sessions and tokens are rejected: stop revoking them, and \
-             wait 30 days",
-            &[name],
-        ),
         OversizedValue::Entry(name) => Message::new(
             "oversized_entry",
             "the entry {name:?} is too large to replicate, and applies only on this node until it expires: report \

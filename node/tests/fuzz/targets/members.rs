@@ -252,12 +252,12 @@ fn invitation(sub: Sub) -> UserInvitation {
         expires: Wall(2),
         max_uses: 3,
         groups: [("crew".into(), Vec::new().into())].into(),
-        cutoffs: Vec::new().into(),
+        stamp: Vec::new().into(),
         creator: Some(InvitationCreator {
             api_token: None,
             user: "ada".into(),
             sub,
-            cutoffs: Vec::new().into(),
+            stamp: Vec::new().into(),
             role: vec![1; 32].into(),
         }),
     }
@@ -366,12 +366,12 @@ fn api_token(sub: Sub) -> ApiToken {
         expires: Wall(9),
         former_owners: vec![owner.clone()],
         creator: Some(owner.clone()),
-        recoveries: None,
+        recovery_stamp: None,
         source: None,
         outlives_owner: None,
         owner,
         resets: KnownWrites::default(),
-        cutoffs: String::new(),
+        stamp: String::new(),
     }
 }
 

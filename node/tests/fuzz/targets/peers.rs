@@ -12,8 +12,8 @@ use symbolon_core::crdt::{Cell, Digest, Dot, Epoch, Hlc, Incarnation, NodeId, Op
 use symbolon_core::crypto::soft::SeededRandom;
 use symbolon_core::crypto::{Crypto, JwsPublicKey, node_id};
 use symbolon_core::state::{
-    CellId, Client, CutoffVector, EntryId, EntryKind, EntryValue, KeyStage, NodeRecord, PinnedPeer, PublishedKey,
-    Value, WrappingKeyId,
+    CellId, Client, EntryId, EntryKind, EntryValue, KeyStage, NodeRecord, PinnedPeer, PublishedKey, Value,
+    WrappingKeyId,
 };
 use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
@@ -260,7 +260,7 @@ fn full_message() -> Message {
         your_record: 8,
         arrivals: vec![
             arrival(EntryKind::SESSION, EntryValue::default()),
-            arrival(EntryKind::CUTOFF, CutoffVector::singleton(replica(1), 3).write()),
+            arrival(EntryKind::REVOCATION_NOTICE, EntryValue::new(&[3; 40])),
         ],
         kinds: 0b1110,
         expiring: Digest([7; 16]),

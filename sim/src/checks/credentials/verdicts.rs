@@ -5,7 +5,7 @@ use anyhow::{Result, bail};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
-use symbolon_core::state::{CutoffSubject, CutoffVector, KeyStage, KnownCutoffs, View, status};
+use symbolon_core::state::{KeyStage, RevocationMark, RevocationStamp, View, status};
 use symbolon_core::time::Wall;
 
 use crate::checks::{Check, Evidence, Invariant, KindSet};
@@ -34,10 +34,10 @@ impl Check for TokenVerdictCheck {
             }
             // The reference knows nothing about users, sessions and grants, on which such a token also depends.
             Observation::Introspected { token, .. } if is_for_user(moment.plan, token) => Ok(()),
+            Observation::Introspected { token, .. } if has_summarized_stamp(token) => Ok(()),
             Observation::Introspected { token, active, view, wall } => {
                 match (rejection_reason(view, token, *wall), *active) {
                     (None, true) | (Some(_), false) => Ok(()),
-                    (None, false) if is_issued_during_revocation(view, token) => Ok(()),
                     (None, false) => bail!("token {} is rejected, although it is valid", token.name),
                     (Some(reason), true) => bail!("token {} is accepted, although {reason}", token.name),
                 }
@@ -79,7 +79,7 @@ pub(super) fn rejection_reason(view: &View, token: &MintedToken, wall: Wall) -> 
         (retired, "its signing key has expired"),
         (view.entries.contains(&token.id), "it was revoked"),
         (
-            claims.is_none_or(|claims| is_revoked_by_cutoff(view, &claims, &token.client)),
+            claims.is_none_or(|claims| is_revoked_by_mark(view, &claims, &token.client)),
             "all tokens of its client were revoked",
         ),
         (view.is_denied(status::CLIENTS, &token.client), "its client was deleted"),
@@ -87,13 +87,12 @@ pub(super) fn rejection_reason(view: &View, token: &MintedToken, wall: Wall) -> 
     reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
 }
 
-/// Whether the issuer had a cutoff without the rest of its change, which revokes the token when it arrives. The `cut`
-/// claim then has a name that belongs to no node.
-fn is_issued_during_revocation(view: &View, token: &MintedToken) -> bool {
+/// Whether the issuer had so many concurrent revocations that the `cut` claim has only their hash, in place of a node's ID.
+fn has_summarized_stamp(token: &MintedToken) -> bool {
     let known = unverified_claims(&token.token)
-        .and_then(|claims| KnownCutoffs::parse(claims["cut"].as_str()?))
+        .and_then(|claims| RevocationStamp::parse(claims["cut"].as_str()?))
         .unwrap_or_default();
-    known.0.iter().flat_map(|names| names.0.iter()).any(|(author, _)| !view.nodes.contains_key(&author.node))
+    known.0.iter().flat_map(|names| names.0.iter()).any(|(author, _)| author.incarnation.0 == 0)
 }
 
 fn unverified_claims(token: &str) -> Option<Value> {
@@ -104,13 +103,12 @@ fn issued_at(claims: &Value) -> Option<Wall> {
     claims.get("iat")?.as_u64().map(Wall::from_seconds)
 }
 
-/// Whether all tokens of this client, or of everybody, were revoked after this token was issued. The view then holds a
-/// cutoff that the token's `cut` claim does not list.
-fn is_revoked_by_cutoff(view: &View, claims: &Value, client: &str) -> bool {
-    let known = claims["cut"].as_str().and_then(KnownCutoffs::parse).unwrap_or_default();
-    [CutoffSubject::Everybody, CutoffSubject::Client(client)].into_iter().enumerate().any(|(index, subject)| {
-        let stored = view.entries.get(&subject.entry()).and_then(CutoffVector::read).unwrap_or_default();
-        let is_known = |(replica, number)| known.0.get(index).is_some_and(|names| names.0.get(replica) >= number);
-        !stored.0.iter().all(is_known)
+/// Whether all tokens of this client, or of the cluster, were revoked after this token was issued. A mark then has a live
+/// write that the token's `cut` claim does not list.
+fn is_revoked_by_mark(view: &View, claims: &Value, client: &str) -> bool {
+    let known = claims["cut"].as_str().and_then(RevocationStamp::parse).unwrap_or_default();
+    [RevocationMark::Cluster, RevocationMark::App(client)].into_iter().enumerate().any(|(index, mark)| {
+        let mut writes = view.cells.get(&mark.cell()).into_iter().flat_map(|cell| cell.siblings());
+        writes.any(|write| known.0.get(index).is_none_or(|names| names.0.get(write.dot.replica) < write.hlc.0))
     })
 }

@@ -14,7 +14,7 @@ use anyhow::{Context, Result, bail};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
-use symbolon_core::state::{Client, CutoffSubject, DenialReason, Profile, View};
+use symbolon_core::state::{Client, DenialReason, Profile, RevocationMark, View};
 
 use crate::checks::log::LoggedCode;
 use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, LoggedCall, RunEnd};
@@ -99,7 +99,7 @@ impl BackchannelLogoutCheck {
         let was_access_lost = deliveries.iter().flat_map(|it| &it.sender_view).any(|view| {
             matches!(view.may_use(user, client), Err(DenialReason::Denied { .. } | DenialReason::InNoGroup(_)))
                 || view.get::<Client>(client).is_none()
-                || !view.cutoff_names(CutoffSubject::Access { user, client }).0.is_empty()
+                || !view.revocations(RevocationMark::Access { user, client }).0.is_empty()
         });
 
         // The end of the session may have been lost with a node or its disk, although the app was notified.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Result, bail};
 use symbolon_core::crdt::{NodeId, VersionVector};
-use symbolon_core::state::{CutoffSubject, EntryId, EntryKind, Statement, StatementKind, View};
+use symbolon_core::state::{EntryId, EntryKind, RevocationMark, Statement, StatementKind, View};
 use symbolon_core::time::Wall;
 
 use super::stored_statements;
@@ -54,7 +54,7 @@ impl InvitationCheck {
             self.invitations.entry(format!("{:032x}", u128::from_be_bytes(entry.id))).or_insert_with(|| Invitation {
                 entry: *entry,
                 made: statement.made,
-                acceptances: view.cutoff_names(CutoffSubject::Acceptance).0,
+                acceptances: view.revocations(RevocationMark::Acceptance).0,
             });
         }
     }
@@ -71,7 +71,7 @@ impl Invitation {
         if view.entries.contains(&self.entry) && read_invitation(view, &self.entry).is_none() {
             return Some("whose revocation it has received");
         }
-        if !self.acceptances.covers(&view.cutoff_names(CutoffSubject::Acceptance).0) {
+        if !self.acceptances.covers(&view.revocations(RevocationMark::Acceptance).0) {
             return Some("that is older than an accepted database");
         }
 

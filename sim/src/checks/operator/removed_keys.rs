@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::{Result, ensure};
 use symbolon_core::crdt::{Dot, MAX_SEQ, VersionVector};
 use symbolon_core::replica::Fact;
-use symbolon_core::state::{CellId, CutoffSubject, View, WrappingKeyId, WrappingKeyMeta};
+use symbolon_core::state::{CellId, RevocationMark, View, WrappingKeyId, WrappingKeyMeta};
 
 use super::NodeViews;
 use crate::checks::Samples;
@@ -120,13 +120,13 @@ impl RemovedKeys {
                 self.record_withdrawal(moment, kid, after)
             }
             Fact::Changed { request: "end_everything", .. } => {
-                check_new_cutoff(views, CutoffSubject::Everybody)?;
+                check_new_revocation(views, RevocationMark::Cluster)?;
                 self.add(moment, removal("an operator revoked all sessions").with_wrapping_keys_of(before), after)
             }
             Fact::Changed { request: "accept_database", .. } | Fact::RestoredFromBackup { is_alone: true, .. } => {
                 self.unconfirmed.remove(&moment.node);
-                check_new_cutoff(views, CutoffSubject::Everybody)?;
-                check_new_cutoff(views, CutoffSubject::Acceptance)?;
+                check_new_revocation(views, RevocationMark::Cluster)?;
+                check_new_revocation(views, RevocationMark::Acceptance)?;
 
                 let removal = removal("an operator accepted a database that contained it");
                 self.add(moment, removal.with_signing_keys_of(before).with_wrapping_keys_of(before), after)
@@ -153,17 +153,17 @@ impl RemovedKeys {
 
 /// Whether the later view knows of an accepted database that the earlier one does not.
 pub(super) fn has_new_acceptance(earlier: &View, later: &View) -> bool {
-    has_new_cutoff(earlier, later, CutoffSubject::Acceptance)
+    has_new_revocation(earlier, later, RevocationMark::Acceptance)
 }
 
-fn has_new_cutoff(earlier: &View, later: &View, subject: CutoffSubject<'_>) -> bool {
-    !earlier.cutoff_names(subject).0.covers(&later.cutoff_names(subject).0)
+fn has_new_revocation(earlier: &View, later: &View, mark: RevocationMark<'_>) -> bool {
+    !earlier.revocations(mark).0.covers(&later.revocations(mark).0)
 }
 
-fn check_new_cutoff(views: &NodeViews, subject: CutoffSubject<'_>) -> Result<()> {
+fn check_new_revocation(views: &NodeViews, mark: RevocationMark<'_>) -> Result<()> {
     ensure!(
-        has_new_cutoff(&views.before, &views.after, subject),
-        "the node acknowledged a command that revokes all credentials, but wrote no cutoff for {subject:?}"
+        has_new_revocation(&views.before, &views.after, mark),
+        "the node acknowledged a command that revokes all credentials, but did not write the mark {mark:?}"
     );
     Ok(())
 }

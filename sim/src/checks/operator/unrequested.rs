@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use symbolon_core::state::{CellId, CutoffSubject, View, WrappingKeyMeta, status};
+use symbolon_core::state::{CellId, RevocationMark, View, WrappingKeyMeta, status};
 use symbolon_core::time::Wall;
 
 use super::NodeViews;
@@ -105,7 +105,7 @@ impl RequestedRevocations {
             Ok(())
         };
 
-        if has_own_global_cutoff(before, after) {
+        if has_revoked_everything(before, after) {
             let repairs_clock = self.is_in_progress(moment, Command::AcceptClock)
                 && after.entries.purge_mark() < before.entries.purge_mark();
             require(revokes_everything || repairs_clock, "revoked all sessions and tokens")?;
@@ -128,8 +128,8 @@ impl RequestedRevocations {
     }
 }
 
-fn has_own_global_cutoff(before: &View, after: &View) -> bool {
-    let number = |view: &View| view.cutoff_names(CutoffSubject::Everybody).0.get(own_replica(after));
+fn has_revoked_everything(before: &View, after: &View) -> bool {
+    let number = |view: &View| view.revocations(RevocationMark::Cluster).0.get(own_replica(after));
     number(after) > number(before)
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use symbolon_core::crdt::{NodeId, VersionVector};
-use symbolon_core::state::{CutoffSubject, EntryId, EntryKind, EntryValue};
+use symbolon_core::state::{EntryId, EntryKind, RevocationMark, WriteVector};
 use symbolon_core::time::Wall;
 
 use crate::checks::{Check, Evidence, Invariant, KindSet};
@@ -32,8 +32,8 @@ struct MonotonicityCheck {
 struct ObservedState {
     vector: VersionVector,
     purge_mark: Wall,
-    /// The cluster-wide cutoff that ended all sessions and tokens, if there is one.
-    global_cutoff: Option<EntryValue>,
+    /// The revocations of all sessions and tokens.
+    global_revocations: WriteVector,
     revoked: Vec<(Wall, EntryId)>,
     records: BTreeMap<NodeId, u64>,
 }
@@ -67,8 +67,8 @@ impl Check for MonotonicityCheck {
         }
         previous.vector = view.cells.vector().clone();
         // When an operator confirms a clock that was far ahead, all sessions and tokens end, and the purge mark may go back.
-        let cutoff = view.entries.get(&CutoffSubject::Everybody.entry()).cloned();
-        let is_new = std::mem::replace(&mut previous.global_cutoff, cutoff.clone()) != cutoff;
+        let revocations = view.revocations(RevocationMark::Cluster);
+        let is_new = std::mem::replace(&mut previous.global_revocations, revocations.clone()) != revocations;
         // A purge mark that is ahead of the node's clock comes from a time when that clock was wrong, and may go back too.
         let latest = view.read.wall.after(moment.plan.gossip.config().max_clock_drift);
         if view.entries.purge_mark() < previous.purge_mark && !is_new && previous.purge_mark <= latest {

@@ -2,7 +2,7 @@
 //! purge mark as the reason for a missing entry, so this one verifies the mark.
 //!
 //! * A node purges only what has expired by a clock that a majority of the members may have confirmed.
-//! * A revocation never becomes weaker or shorter, and a new cutoff lasts 30 days.
+//! * A revocation never becomes weaker or shorter.
 //! * After a fast clock, a node has the purged revocations again, or revokes everything, or awaits a peer.
 //! * A deletion marker stays until every peer has it, and the node has what those peers wrote without it.
 
@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use symbolon_core::crdt::{Dot, NodeId, VersionVector};
-use symbolon_core::state::{CellId, CutoffSubject, CutoffVector, EntryId, EntryKind, View};
+use symbolon_core::state::{CellId, EntryId, EntryKind, RevocationMark, View};
 use symbolon_core::time::Wall;
 
 use crate::checks::{Check, Evidence, Invariant, KindSet, Samples};
@@ -28,19 +28,14 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 };
 
 /// The kinds of expiring entries that revoke credentials. They replicate outside the version vector.
-pub(super) const REVOCATIONS: [EntryKind; 4] =
-    [EntryKind::TOKEN, EntryKind::SESSION, EntryKind::CUTOFF, EntryKind::REDEMPTION];
+pub(super) const REVOCATIONS: [EntryKind; 3] = [EntryKind::TOKEN, EntryKind::SESSION, EntryKind::REDEMPTION];
 
-/// Manual: "a cutoff, which nodes keep for at least 30 days". An hour allows for the time that the write takes.
-const MIN_CUTOFF_LIFETIME: Duration = Duration::from_secs((30 * 24 - 1) * 3600);
 /// Manual: "An entry that expires more than 400 days ahead is rejected; if it is already stored, it is dropped".
 const MAX_ENTRY_LIFETIME: Duration = Duration::from_secs(400 * 24 * 3600);
 
 #[derive(Default)]
 struct RetentionCheck {
     nodes: BTreeMap<usize, NodeState>,
-    /// The highest purge mark of any node so far.
-    highest_mark: Wall,
     /// Every version vector that each node has had.
     vectors: BTreeMap<NodeId, Vec<VersionVector>>,
     samples: Samples,
@@ -92,7 +87,6 @@ impl RetentionCheck {
 
     fn on_boot(&mut self, moment: Moment<'_>, view: &Arc<View>, disk: DiskContinuity) -> Result<()> {
         self.record_vector(view);
-        self.highest_mark = self.highest_mark.max(view.entries.purge_mark());
 
         let Some(mut state) = self.nodes.remove(&moment.node).filter(|_| disk == DiskContinuity::Kept) else {
             let state = NodeState {
@@ -122,7 +116,7 @@ impl RetentionCheck {
         let Some(mut state) = self.nodes.remove(&moment.node) else { return Ok(()) };
 
         self.check_purge_mark(moment, &state.view, view, wall)?;
-        self.check_changed_entries(moment, &state.view, view, wall)?;
+        self.check_changed_entries(&state.view, view)?;
         for marker in state.removed_markers.extract_if(.., |marker| view.cells.vector().knows(marker.removal)) {
             self.check_removed_marker(moment, view, &marker)?;
         }
@@ -139,43 +133,23 @@ impl RetentionCheck {
         }
         self.samples.add_verdict();
 
-        // A node also follows the purge of a peer, as far as its own clock agrees.
-        let own_ms = wall.0.max(moment.conditions.highest_wall_ms(moment.node));
-        let follows_peer = mark <= self.highest_mark && mark.0 <= own_ms;
         ensure!(
-            follows_peer || may_be_confirmed(moment, after, wall, mark),
+            may_be_confirmed(moment, after, wall, mark),
             "{} purged revocations that have not expired by a clock that a majority can have confirmed",
             moment.name()
         );
-
-        self.highest_mark = self.highest_mark.max(mark);
         Ok(())
     }
 
-    fn check_changed_entries(&mut self, moment: Moment<'_>, before: &View, after: &View, wall: Wall) -> Result<()> {
+    fn check_changed_entries(&mut self, before: &View, after: &View) -> Result<()> {
         if before.entries.arrivals_end() == after.entries.arrivals_end() {
             return Ok(());
         }
         let (changed, _) = after.entries.arrivals_since(before.entries.arrivals_end());
 
-        for (expiry, id, _) in changed.iter().filter(|(_, id, _)| REVOCATIONS.contains(&id.kind)) {
+        for (_, id, _) in changed.iter().filter(|(_, id, _)| REVOCATIONS.contains(&id.kind)) {
             self.samples.add_verdict();
             check_monotonic(before, after, id)?;
-
-            let own_cutoff = |view: &View| {
-                let cutoffs = view.entries.get(id).and_then(CutoffVector::read);
-                cutoffs.map_or(0, |cutoffs| cutoffs.0.get(own_replica(after)))
-            };
-            if id.kind != EntryKind::CUTOFF || own_cutoff(after) <= own_cutoff(before) {
-                continue;
-            }
-
-            // A wrong clock can also purge one of this process's cutoffs, which a peer then sends again.
-            let started_ms = moment.conditions.started_ms(moment.node);
-            let has_clock_fault = moment.conditions.periods(moment.node).clock_fault.was_active_since(started_ms);
-            if self.samples.judges([("clock fault", has_clock_fault)]) {
-                ensure!(*expiry >= wall.after(MIN_CUTOFF_LIFETIME), "a new cutoff lasts for less than 30 days");
-            }
         }
         Ok(())
     }
@@ -246,8 +220,8 @@ impl NodeState {
             return Ok(());
         }
 
-        let cutoffs = |view: &View| view.cutoff_names(CutoffSubject::Everybody).0;
-        let is_compensated = view.is_recovering() || !cutoffs(&before).covers(&cutoffs(view));
+        let revocations = |view: &View| view.revocations(RevocationMark::Cluster).0;
+        let is_compensated = view.is_recovering() || !revocations(&before).covers(&revocations(view));
         let latest = view.read.wall.after(MAX_ENTRY_LIFETIME);
 
         for (id, expiry) in self.purged.extract_if(.., |_, expiry| *expiry > mark) {

@@ -75,8 +75,6 @@ pub struct NodeFaults {
 struct NodeConditions {
     faults: NodeFaults,
     periods: FaultPeriods,
-    /// The calendar time at which the process ended, while it is down.
-    stopped_ms: Option<u64>,
     started_ms: u64,
     highest_wall_ms: u64,
 }
@@ -89,7 +87,6 @@ pub struct FaultConditions {
     pub(crate) sampled_ms: u64,
     /// The time and the length of each skip of the calendar.
     pub(crate) time_skips: Vec<(u64, u64)>,
-    longest_stop_ms: u64,
     /// The largest error of a wall clock that no peer rejects.
     harmless_clock_error_ms: u64,
     largest_clock_error_ms: u64,
@@ -120,11 +117,6 @@ impl FaultConditions {
     pub(crate) fn calendar_ms(&self, at_ms: u64) -> u64 {
         let skips = self.time_skips.iter().filter(|(skipped_at_ms, _)| *skipped_at_ms <= at_ms);
         EPOCH_MS + at_ms + skips.map(|(_, span_ms)| span_ms).sum::<u64>()
-    }
-
-    /// The longest calendar time so far for which any node was continuously down.
-    pub(crate) fn longest_stop_ms(&self) -> u64 {
-        self.longest_stop_ms
     }
 
     /// Whether some wall clock was stepped, frozen or booted wrong at some instant from `at_ms` until now.
@@ -234,12 +226,9 @@ impl FaultConditions {
         node.periods.record_sample(at_ms, &faults, host);
         node.periods.clock_error.set_active(wall_ms.abs_diff(calendar_ms) > self.harmless_clock_error_ms, at_ms);
 
-        self.longest_stop_ms = self.longest_stop_ms.max(calendar_ms - node.stopped_ms.unwrap_or(calendar_ms));
         if faults.process.is_some() {
-            (node.stopped_ms, node.highest_wall_ms) = (None, node.highest_wall_ms.max(wall_ms));
+            node.highest_wall_ms = node.highest_wall_ms.max(wall_ms);
             self.largest_clock_error_ms = self.largest_clock_error_ms.max(wall_ms.abs_diff(calendar_ms));
-        } else if node.faults.process.is_some() {
-            node.stopped_ms = Some(calendar_ms);
         }
         if node.faults != faults {
             (node.faults, self.changed_ms) = (faults, at_ms);

@@ -6,14 +6,14 @@ use symbolon_core::crdt::{Dot, Incarnation, MAX_SEQ, ReplicaId};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::state::{
     AppRule, CellId, Client, ClientSecret, Collection, CollectionValue, EntryId, EntryKind, ExchangeRule, Group,
-    KeyStage, NodeRecord, Scope, Value, View, WrappingKeyMeta, status,
+    KeyStage, NodeRecord, RevocationMark, Scope, Value, View, WrappingKeyMeta, status,
 };
 use symbolon_core::wire::row;
 
 use super::Recorder;
 use super::facts::{CELL_CHANNEL, ENTRY_CHANNEL};
 use super::objects::is_chosen_client_id;
-use crate::history::frames::{ItemId, entry_items};
+use crate::history::frames::ItemId;
 use crate::history::{HistoryEvent, Index, ReplicatedItem, names};
 use crate::model::batch;
 
@@ -49,21 +49,17 @@ pub(super) fn record_write(recorder: &mut Recorder, node: usize, rows: &[Row]) {
             continue;
         }
         let entry = EntryId::new(kind, entry);
-        // A cutoff's value also contains dots that other nodes wrote. Only the dots of this node are new items.
-        let is_own = |one: &ItemId| match one {
-            ItemId::Entry(_, Some(name)) => name.replica.node == id,
-            _ => true,
-        };
-        for one in entry_items(entry, &value).into_iter().filter(is_own) {
-            if !recorder.items_by_id.contains_key(&one) {
-                let about = recorder.entry_subject(entry);
-                let name = recorder.names.name(about).to_owned();
-                recorder.names.add_replacement(&format!("{entry:?}"), &name);
-                let action =
-                    if matches!(kind, EntryKind::LISTED | EntryKind::APP_SESSIONS) { "update" } else { "end" };
-                let what = recorder.describe_change(|name| format!("{action} {name}"), about);
-                recorder.add_item(node, one, what, vec![about]);
-            }
+        if !recorder.items_by_id.contains_key(&ItemId::Entry(entry)) {
+            let about = recorder.entry_subject(entry);
+            let name = recorder.names.name(about).to_owned();
+            recorder.names.add_replacement(&format!("{entry:?}"), &name);
+            let action = match kind {
+                EntryKind::LISTED | EntryKind::APP_SESSIONS => "update",
+                EntryKind::REVOCATION_NOTICE => "send",
+                _ => "end",
+            };
+            let what = recorder.describe_change(|name| format!("{action} {name}"), about);
+            recorder.add_item(node, ItemId::Entry(entry), what, vec![about]);
         }
     }
     for row in rows.iter().filter(|row| row.table == Table::Records) {
@@ -96,8 +92,7 @@ impl Recorder {
         }
         let is_new = |id: &EntryId, value| before.as_ref().is_none_or(|before| before.entries.get(id) != Some(value));
         let updated = view.entries.iter().filter(|(_, id, value)| is_new(id, value));
-        let updated = updated.flat_map(|(_, id, value)| entry_items(*id, value));
-        gained.extend(updated.flat_map(|one| self.covered_items(one)));
+        gained.extend(updated.filter_map(|(_, id, _)| self.items_by_id.get(&ItemId::Entry(*id)).copied()));
         for record in view.nodes.values() {
             let version = before.as_ref().and_then(|before| Some(before.nodes.get(&record.node)?.version));
             if version != Some(record.version) {
@@ -119,20 +114,12 @@ impl Recorder {
         self.inspect_state(node);
     }
 
-    /// The recorded items that a node has once it has this one.
-    pub(super) fn covered_items(&self, one: ItemId) -> impl Iterator<Item = Index> + '_ {
-        self.items_by_id.range(one.covered_range()).map(|(_, item)| *item)
-    }
-
     /// Records the items that a node held before a restart, and that are missing from its disk.
     pub(super) fn record_lost_items(&mut self, node: usize, view: &View) {
         let here = self.writer.history.entries.len();
         let holds = |one: &ItemId| match one {
             ItemId::Op(dot) => view.cells.vector().knows(*dot),
-            ItemId::Entry(id, _) => view
-                .entries
-                .get(id)
-                .is_some_and(|value| entry_items(*id, value).iter().any(|held| held.covered_range().contains(one))),
+            ItemId::Entry(id) => view.entries.contains(id),
             ItemId::Record(node, version) => view.nodes.get(node).is_some_and(|record| record.version >= *version),
         };
         let gone = self
@@ -200,6 +187,9 @@ impl Recorder {
         if let Some(user) = names::cell_owner(key) {
             return self.names.bind(&format!("users/{user}"), &format!("user {user}"));
         }
+        if let Some(mark) = RevocationMark::from_cell(key) {
+            return self.mark_subject(mark);
+        }
         const CLIENT_COLLECTIONS: [Collection; 5] = [
             Client::COLLECTION,
             ClientSecret::COLLECTION,
@@ -224,7 +214,6 @@ impl Recorder {
         let kind = match id.kind {
             EntryKind::TOKEN => "token",
             EntryKind::SESSION => "session",
-            EntryKind::CUTOFF => return self.cutoff_subject(id),
             kind => return self.names.intern_subject(describe_entry_kind(kind)),
         };
         self.subject_for_id(kind, &format!("{id:?}"))
@@ -262,7 +251,7 @@ pub(super) fn describe_entry_kind(kind: EntryKind) -> &'static str {
     match kind {
         EntryKind::TOKEN => "a token",
         EntryKind::SESSION => "a session",
-        EntryKind::CUTOFF => "revoked credentials",
+        EntryKind::REVOCATION_NOTICE => "a revocation notice",
         EntryKind::REDEMPTION => "a redeemed code",
         EntryKind::ROTATION => "a used refresh token",
         EntryKind::USER_CODE => "a device code",

@@ -1,11 +1,9 @@
-//! Names the objects whose IDs are composite or hashed, such as consents and cutoffs, after the users, apps and groups
+//! Names the objects whose IDs are composite, such as consents and revocation marks, after the users, apps and groups
 //! that they refer to.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use symbolon_core::state::{
-    CellId, Client, CollectionValue, Consent, CutoffSubject, EntryId, Group, Profile, Sub, Value,
-};
+use symbolon_core::state::{CellId, Client, CollectionValue, Consent, Group, Profile, RevocationMark, Sub, Value};
 use symbolon_core::testkit;
 
 use super::Recorder;
@@ -22,7 +20,6 @@ const MAX_LISTED_OBJECTS: usize = 6;
 pub(super) struct ObjectCatalog {
     /// Login names.
     users: BTreeSet<String>,
-    groups: BTreeSet<String>,
     /// The subject of each client, by its ID.
     clients: BTreeMap<String, Index>,
     /// The login name for each subject identifier.
@@ -51,7 +48,6 @@ impl Recorder {
                     self.catalog.users_by_sub.insert(sub.to_string(), key.id.to_string());
                 }
             }
-            Group::COLLECTION => drop(self.catalog.groups.insert(key.id.to_string())),
             Client::COLLECTION => {
                 // Where writes are attributed to steps by their time, the step may be about another client.
                 let has_step_name = self.attribution_ms == 0 && self.step_subject("client").is_some();
@@ -180,30 +176,19 @@ impl Recorder {
         (words, is_random)
     }
 
-    /// The subject of a cutoff. Its ID is a hash, so it is compared with the cutoff of every known object.
-    pub(super) fn cutoff_subject(&mut self, id: EntryId) -> Index {
-        let ObjectCatalog { users, groups, clients, .. } = &self.catalog;
-        let is_match = |subject: CutoffSubject<'_>| subject.entry() == id;
-        if let Some((_, subject)) = clients.iter().find(|(client, _)| is_match(CutoffSubject::Client(client))) {
-            return *subject;
-        }
-        let of_user = |user: &String| {
-            if is_match(CutoffSubject::User(user)) {
-                return Some(format!("user {user}"));
-            } else if is_match(CutoffSubject::Mailbox(user)) {
-                return Some(format!("the links mailed to {user}"));
+    /// The subject of a revocation mark that does not belong to one user.
+    pub(super) fn mark_subject(&mut self, mark: RevocationMark<'_>) -> Index {
+        let client = |id: &str| self.catalog.clients.get(id).copied();
+        let name = match mark {
+            RevocationMark::App(id) if let Some(subject) = client(id) => return subject,
+            RevocationMark::Access { user, client: id } => {
+                let app = client(id).map_or("an app", |subject| self.names.name(subject));
+                format!("{user}'s access to {}", app.trim_start_matches("client "))
             }
-            let (_, client) = clients.iter().find(|(client, _)| is_match(CutoffSubject::Access { user, client }))?;
-            Some(format!("{user}'s access to {}", self.names.name(*client).trim_start_matches("client ")))
-        };
-        let name = if is_match(CutoffSubject::Everybody) {
-            "all users".to_owned()
-        } else if is_match(CutoffSubject::Acceptance) {
-            "the open node invitations".to_owned()
-        } else if let Some(group) = groups.iter().find(|group| is_match(CutoffSubject::Group(group))) {
-            format!("group {group}")
-        } else {
-            users.iter().find_map(of_user).unwrap_or_else(|| "revoked credentials".to_owned())
+            RevocationMark::Cluster => "all credentials".to_owned(),
+            RevocationMark::Acceptance => "the open node invitations".to_owned(),
+            RevocationMark::Group(group) => format!("group {group}"),
+            _ => "revoked credentials".to_owned(),
         };
         self.names.intern_subject(&name)
     }

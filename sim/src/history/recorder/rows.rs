@@ -10,7 +10,7 @@ use symbolon_core::wire::row;
 use super::Recorder;
 use super::details::join_bounded;
 use super::items::{describe_entry_kind, describe_op};
-use crate::history::frames::{ItemId, entry_items};
+use crate::history::frames::ItemId;
 use crate::history::{Index, ReplicatedItem, names};
 
 /// A function that describes rows of a node, and returns their subjects.
@@ -143,24 +143,14 @@ impl<'a> WriteSummary<'a> {
     }
 
     fn add_entry(&mut self, key: &[u8], value: &[u8]) {
-        let Ok((kind, id, _, value)) = row::read_entry(key, value) else { return };
-        let id = EntryId::new(kind, id);
-        let stored =
-            self.view.and_then(|view| view.entries.get(&id)).map_or(Vec::new(), |value| entry_items(id, value));
-        let mut all = entry_items(id, &value);
-        if all.iter().any(|one| !stored.contains(one)) {
-            all.retain(|one| !stored.contains(one));
-        }
-        for one in all {
-            let item = self.include_item(one);
-            let name = self.recorder.entry_name(kind, item);
-            match (kind, item) {
-                (EntryKind::TOKEN | EntryKind::SESSION, Some(item)) => {
-                    self.add_change(item, name, format!("revoke {name}"))
-                }
-                (EntryKind::CUTOFF, Some(item)) => self.add_change(item, name, format!("set a cutoff for {name}")),
-                _ => self.add_part(name.to_owned()),
+        let Ok((kind, id, ..)) = row::read_entry(key, value) else { return };
+        let item = self.include_item(ItemId::Entry(EntryId::new(kind, id)));
+        let name = self.recorder.entry_name(kind, item);
+        match (kind, item) {
+            (EntryKind::TOKEN | EntryKind::SESSION, Some(item)) => {
+                self.add_change(item, name, format!("revoke {name}"))
             }
+            _ => self.add_part(name.to_owned()),
         }
     }
 }

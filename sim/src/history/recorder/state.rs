@@ -11,7 +11,7 @@ use symbolon_engine::history::Fields;
 
 use super::Recorder;
 use super::details::{Inspector, join_bounded};
-use crate::history::frames::entry_items;
+use crate::history::frames::ItemId;
 use crate::history::{Index, names};
 
 /// The fields of a running node. Fields without a value are omitted.
@@ -247,17 +247,16 @@ impl<'a> StateFormatter<'a> {
     /// The revocations, latest first, and the number of other expiring entries of each kind.
     fn format_entries(&self) -> (String, String) {
         let (recorder, mut revoked, mut others) = (self.recorder, Vec::new(), BTreeMap::<&str, usize>::new());
-        for (_, id, value) in self.view.entries.iter() {
-            let item = entry_items(*id, value).iter().filter_map(|one| recorder.items_by_id.get(one).copied()).max();
+        for (_, id, _) in self.view.entries.iter() {
+            let item = recorder.items_by_id.get(&ItemId::Entry(*id)).copied();
             let name = recorder.entry_name(id.kind, item.map(|item| &recorder.writer.history.items[item]));
             match id.kind {
-                EntryKind::TOKEN | EntryKind::SESSION => revoked.push((item, "", name)),
-                EntryKind::CUTOFF => revoked.push((item, "cutoff for ", name)),
+                EntryKind::TOKEN | EntryKind::SESSION => revoked.push((item, name)),
                 _ => *others.entry(name).or_default() += 1,
             }
         }
         revoked.sort_by_key(|(item, ..)| Reverse(*item));
-        let revoked = revoked.into_iter().map(|(_, prefix, name)| format!("{prefix}{name}"));
+        let revoked = revoked.into_iter().map(|(_, name)| name.to_owned());
         let others = others
             .into_iter()
             .map(|(name, count)| format!("{count} × {}", name.trim_start_matches("a ").trim_start_matches("the ")));

@@ -43,6 +43,7 @@ const SERVER_ALARMS: &[&str] = &[
     "provider_rule_missing",
     "provisioning_incomplete",
     "removal_unconfirmed",
+    "revocation_pending",
     "saml_certificate_compromised",
     "saml_certificate_expiring",
     "saml_certificate_missing",

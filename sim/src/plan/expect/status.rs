@@ -37,8 +37,8 @@ pub(crate) enum StatusField {
     Audit,
     /// The number of database writes since the scene began.
     Writes,
-    /// The numbers of `tombstones`, `deletion_markers`, `revoked_tokens`, `retiring_keys`, `retired_keys` and
-    /// `former_records`, and in `cutoff_days` each distinct number of days for which a cutoff is still kept, rounded.
+    /// The numbers of `tombstones`, `deletion_markers`, `revoked_tokens`, `revocation_notices`, `retiring_keys`,
+    /// `retired_keys` and `former_records`.
     Retained,
 }
 

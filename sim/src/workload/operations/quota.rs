@@ -1,10 +1,10 @@
-//! The workload operation that exceeds a revocation quota, which leaves a cutoff without a permanent mark.
+//! The workload operation that exceeds a revocation quota.
 
 use std::time::Duration;
 
 use symbolon_core::config::MAX_VOIDED;
 use symbolon_core::request::{self, Change, Context, Question};
-use symbolon_core::state::{CutoffSubject, EntryId, EntryKind};
+use symbolon_core::state::{CellId, EntryId, EntryKind, RevocationMark};
 
 use super::oauth::ACCESS_TTL_S;
 use super::*;
@@ -17,7 +17,7 @@ pub(super) const OPERATIONS: &[Operation] =
 
 /// Revokes more tokens than the quota allows in one write, without issuing them first.
 struct RevokeUnissuedTokens {
-    owner: EntryId,
+    owner: CellId,
     serial: u64,
 }
 
@@ -33,7 +33,7 @@ impl Question for RevokeUnissuedTokens {
             Change::Invalidate {
                 entry: EntryId::new(EntryKind::TOKEN, id.to_be_bytes()),
                 expiry,
-                owner: Some(self.owner),
+                owner: Some(self.owner.clone()),
             }
         };
         request::Outcome::Done { answer: (), changes: (0..=MAX_VOIDED).map(revoke).collect() }
@@ -41,7 +41,7 @@ impl Question for RevokeUnissuedTokens {
 }
 
 async fn exceed_quota(cx: &Client) -> Outcome {
-    let owner = CutoffSubject::Access { user: cx.user, client: cx.app }.entry();
+    let owner = RevocationMark::Access { user: cx.user, client: cx.app }.cell();
     let revoke = RevokeUnissuedTokens { owner, serial: cx.next_serial() };
     cx.request().revokes([access(cx.user, cx.app)]).send(cx.execute(revoke)).await
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::ReplicaContext;
 use crate::compact::CompactSort;
-use crate::config::{CUTOFF_TTL, MAX_WRAPPING_KEYS};
+use crate::config::{MAX_CREDENTIAL_TTL, MAX_WRAPPING_KEYS};
 use crate::crdt::NodeId;
 use crate::crypto::Secret32;
 use crate::gossip::{ExchangeId, Peer};
@@ -212,7 +212,7 @@ impl WrappingState {
     /// replaced them for longer than sessions and refresh tokens last.
     pub(crate) fn take_expired_keys(&mut self, view: &View, now: Wall) -> Vec<WrappingKeyId> {
         let config = &view.config;
-        let slack = config.tokens.session_ttl.max(CUTOFF_TTL) + config.gossip.max_clock_drift * 2;
+        let slack = config.tokens.session_ttl.max(MAX_CREDENTIAL_TTL) + config.gossip.max_clock_drift * 2;
         let Some(current) = encryption_key(view) else { return Vec::new() };
 
         // A newer key counts only if this node has it. If all nodes that had it are lost, nothing is encrypted with it.

@@ -6,9 +6,7 @@ use std::sync::{Arc, Weak};
 use crate::crdt::VersionVector;
 use crate::replica::readiness::conditions::{DataFlags, HealthFlags};
 use crate::state::View;
-use crate::time::{Tick, Wall};
-
-const HOUR_MS: u64 = 3600 * 1000;
+use crate::time::Tick;
 
 /// The schedule of maintenance.
 pub(crate) struct MaintenanceSchedule {
@@ -21,12 +19,6 @@ pub(crate) struct MaintenanceSchedule {
     last_purge_vector: Option<VersionVector>,
     /// True if an empty cell was merged since empty cells were last checked.
     has_new_tombstones: bool,
-    /// The hour in which stored credentials were last checked.
-    swept_hour: Option<u64>,
-    /// The consent ID after which an unfinished sweep continues.
-    sweep_cursor: Option<String>,
-    /// The hour in which cutoffs were last renewed.
-    renewed_hour: Option<u64>,
     /// The ops that this node had when the latest check of mapped memberships began.
     mapping_check_vector: Option<VersionVector>,
     /// The user after whom an unfinished check of mapped memberships continues.
@@ -42,9 +34,6 @@ impl MaintenanceSchedule {
             last_data_flags: None,
             last_purge_vector: None,
             has_new_tombstones: false,
-            swept_hour: None,
-            sweep_cursor: None,
-            renewed_hour: None,
             mapping_check_vector: None,
             mapping_cursor: None,
         }
@@ -69,27 +58,6 @@ impl MaintenanceSchedule {
     /// Stores the health flags. Returns false if they have not changed since the last check.
     pub(crate) fn update_health_flags(&mut self, flags: &HealthFlags) -> bool {
         self.last_health_flags.replace(flags.clone()).as_ref() != Some(flags)
-    }
-
-    /// Returns true once in each hour. The caller then permanently revokes the credentials that a cutoff revokes.
-    pub(crate) fn try_start_credential_sweep(&mut self, now: Wall) -> bool {
-        let hour = Some(now.0 / HOUR_MS);
-        std::mem::replace(&mut self.swept_hour, hour) != hour
-    }
-
-    /// The consent ID after which the sweep continues, or `None` if it is complete.
-    pub(crate) fn sweep_cursor(&self) -> Option<&str> {
-        self.sweep_cursor.as_deref()
-    }
-
-    /// Records where the sweep continues.
-    pub(crate) fn set_sweep_cursor(&mut self, cursor: Option<String>) {
-        self.sweep_cursor = cursor;
-    }
-
-    /// Returns true once in each hour. The caller then renews the cutoffs that a peer may lack.
-    pub(crate) fn try_start_cutoff_renewal(&mut self, now: Wall) -> bool {
-        self.renewed_hour.replace(now.0 / HOUR_MS) != Some(now.0 / HOUR_MS)
     }
 
     /// The user after whom the check of mapped memberships continues. After a complete check, the next one begins only

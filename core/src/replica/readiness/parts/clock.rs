@@ -27,11 +27,6 @@ pub struct Clock {
     hybrid: HybridClock,
     /// The last reading at which the clock was not in doubt. At boot, it has the time of the last write.
     last_trusted_reading: Now,
-    /// False while `trusted` is from a former process whose clock was verified. The time since then is downtime, and
-    /// not a correction.
-    may_have_been_slow: bool,
-    /// True if the clock is trusted although it was behind the last write, and no peer has confirmed it.
-    was_set_back: bool,
     /// The time of the boot or the last jump.
     stable_since: Tick,
     /// The time of the boot, the last jump or the last vote against the clock.
@@ -62,12 +57,6 @@ pub(crate) struct ClockDoubts {
     pub far_behind: bool,
     /// By this clock, entries were deleted before they expired.
     pub deleted_early: bool,
-}
-
-/// How far the clock was set since it was last trusted. At most one of the fields is not zero.
-pub(crate) struct ClockCorrection {
-    pub forward: Duration,
-    pub back: Duration,
 }
 
 /// The members that agree and disagree with this node's clock.
@@ -108,8 +97,6 @@ impl Clock {
             started_at: now.tick,
             hybrid: HybridClock::new(meta.clock.max(stamped)),
             last_trusted_reading: Now { wall: meta.active_at.unwrap_or(stamped.wall()), ..now },
-            may_have_been_slow: meta.is_clock_unverified,
-            was_set_back: false,
             stable_since: now.tick,
             undisputed_since: now.tick,
             is_proven: false,
@@ -190,7 +177,6 @@ impl Clock {
 
     /// Accepts the clock as correct, at the operator's request.
     pub fn accept(&mut self) {
-        self.was_set_back |= self.doubts.behind;
         self.was_confirmed = true;
         (self.doubts, self.allows_writes, self.is_proven, self.is_operator_accepted) =
             (ClockDoubts::default(), true, true, true);
@@ -231,7 +217,6 @@ impl Clock {
         let is_credible = std::mem::take(&mut self.is_operator_accepted)
             || has_majority
             || (is_stable && is_plausible && !outvoted);
-        self.was_set_back = !has_majority && (self.was_set_back || (is_credible && lag > max_drift));
         self.doubts = ClockDoubts {
             jumped: self.doubts.jumped && !is_credible,
             outvoted,
@@ -246,12 +231,10 @@ impl Clock {
         self.doubts.deleted_early = deleted_early;
     }
 
-    /// Returns how far the clock was set while it was in doubt, once. Call this only when no doubt is left.
-    pub(crate) fn take_correction(&mut self) -> ClockCorrection {
+    /// Returns how far the clock was set back while it was in doubt, once. Call this only when no doubt is left.
+    pub(crate) fn take_correction(&mut self) -> Duration {
         let former = std::mem::replace(&mut self.last_trusted_reading, self.now);
-        let may_have_been_slow = std::mem::replace(&mut self.may_have_been_slow, true);
-        let forward = if may_have_been_slow { self.now.gain_since(former) } else { Duration::ZERO };
-        ClockCorrection { forward, back: former.wall.since(self.now.wall) }
+        former.wall.since(self.now.wall)
     }
 
     /// The last time at which the clock was not in doubt.
@@ -274,11 +257,6 @@ impl Clock {
     /// Returns true if this node continues although as many members disagree with its clock as agree.
     pub(crate) fn is_vote_tied(&self) -> bool {
         self.is_tied
-    }
-
-    /// Returns true if there is reason to think that cutoffs were written under a slow clock.
-    pub fn is_unverified(&self, gossip: &Gossip) -> bool {
-        self.may_have_been_slow && (self.was_set_back || self.doubts.jumped || !is_confirmed_by_majority(gossip))
     }
 }
 

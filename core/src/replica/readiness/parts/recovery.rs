@@ -10,7 +10,7 @@ use crate::crdt::NodeId;
 use crate::mutants::{Mutant, trigger};
 use crate::replica::startup::recovered::LoadedState;
 use crate::state::text::check_name;
-use crate::state::{CutoffSubject, KnownCutoffs, RecoveryMark, View, WrappingKeyId};
+use crate::state::{RecoveryMark, RevocationMark, RevocationStamp, View, WrappingKeyId};
 use crate::time::Tick;
 use crate::wire::imports::ImportRecord;
 use crate::wire::position::WritePosition;
@@ -43,7 +43,7 @@ struct MemberCheck {
 #[derive(Clone)]
 pub(crate) struct RestoredKeys {
     /// The acceptances that the database contained.
-    pub acceptances: KnownCutoffs,
+    pub acceptances: RevocationStamp,
     pub signing: Vec<Arc<str>>,
     pub wrapping: Vec<WrappingKeyId>,
 }
@@ -52,7 +52,7 @@ impl RestoredKeys {
     /// The keys of all nodes in this state.
     pub(crate) fn from_view(view: &View) -> RestoredKeys {
         RestoredKeys {
-            acceptances: view.cutoffs(&[CutoffSubject::Acceptance]),
+            acceptances: view.stamp(&[RevocationMark::Acceptance]),
             signing: view.token_keys.keys().cloned().chain(view.retired_kids()).collect(),
             wrapping: view.wrapping_keys().map(|(id, _)| id).collect(),
         }

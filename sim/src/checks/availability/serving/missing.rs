@@ -4,7 +4,7 @@ use symbolon_core::state::{EntryKind, View};
 use symbolon_core::time::Wall;
 
 use super::{DAY_MS, MINUTE_MS};
-use crate::history::{ItemId, entry_items};
+use crate::history::ItemId;
 use crate::model::entries::includes;
 
 /// The oldest change to a cell that `theirs` has and `ours` lacks.
@@ -32,11 +32,7 @@ pub(super) fn missing_entry(ours: &View, theirs: &View, wall: Wall) -> Option<It
         {
             return None;
         }
-
-        // A cutoff consists of several revocations, of which only some may be missing.
-        let stored = own.map(|own| entry_items(*id, own)).unwrap_or_default();
-        let is_missing = |item: &ItemId| !stored.iter().any(|own| own.covered_range().contains(item));
-        Some(entry_items(*id, value).into_iter().find(is_missing).unwrap_or(ItemId::Entry(*id, None)))
+        Some(ItemId::Entry(*id))
     })
 }
 

@@ -8,7 +8,7 @@ use crate::client::api::{Client, Session};
 use crate::client::jwt::unverified_claims;
 use crate::client::{Call, CallResult, refresh_form};
 
-/// A cutoff can revoke hundreds of tokens for the same reason, so only the latest of each kind are probed.
+/// One call can revoke hundreds of tokens for the same reason, so only the latest of each kind are probed.
 const MAX_CREDENTIALS_PER_KIND: usize = 3;
 
 /// A credential that a step obtained.

@@ -21,8 +21,6 @@ const HOUR_MS: u64 = 3_600_000;
 const DESTRUCTIVE_CLOCK_ERROR_MS: u64 = 23 * HOUR_MS;
 /// A node notices a corrected clock within this time.
 const CLOCK_DETECTION_MS: u64 = 5_000;
-/// Nodes keep a cutoff for 30 days. The workload's model judges the credentials that can outlast one.
-const HORIZON_MS: u64 = 28 * 24 * HOUR_MS;
 /// After ordinary changes of its state, a node is probed at most this often.
 const PROBE_INTERVAL_MS: u64 = 1_000;
 
@@ -46,7 +44,6 @@ pub(crate) struct RevocationProbes {
 struct Revocation {
     /// The index of the call in the log.
     call: usize,
-    calendar_ms: u64,
     /// The credentials with their descriptions.
     credentials: Vec<(Credential, String)>,
     /// Whether the credentials have been reduced to those that the acknowledging node accepted before the call.
@@ -81,8 +78,7 @@ impl RevocationProbes {
         for (call, logged) in scene.log.calls().enumerate().skip(self.calls_read) {
             let credentials = revoked_credentials(scene.log, logged);
             if !credentials.is_empty() {
-                let calendar_ms = scene.conditions.calendar_ms(logged.asked_ms);
-                self.revocations.push(Revocation { call, calendar_ms, credentials, is_confirmed: false });
+                self.revocations.push(Revocation { call, credentials, is_confirmed: false });
             }
         }
         self.calls_read = scene.log.calls().len();
@@ -138,10 +134,7 @@ impl RevocationProbes {
         }
 
         let stored = &self.nodes[state.node].stored[if is_due { 0 } else { known }..];
-        let current = stored.iter().map(|index| &self.revocations[*index]);
-        current
-            .filter(|revocation| calendar_ms.max(state.wall.0) < revocation.calendar_ms + HORIZON_MS)
-            .try_for_each(|revocation| revocation.probe(scene, state))
+        stored.iter().try_for_each(|index| self.revocations[*index].probe(scene, state))
     }
 
     /// A node may acknowledge the revocation of a credential that it considers invalid, and store nothing. So only the

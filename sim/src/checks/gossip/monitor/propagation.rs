@@ -3,13 +3,12 @@
 
 use std::sync::Arc;
 
-use symbolon_core::state::{EntryKind, View};
+use symbolon_core::state::View;
 use symbolon_core::wire::message::Message;
 
 use super::GossipMonitor;
 use super::promptness::{INVARIANT, must_send_entry};
 use crate::checks::{Scene, Violation};
-use crate::model::entries::includes;
 use crate::model::postcondition::DISCARDABLE_KINDS;
 use crate::plan::Plan;
 
@@ -131,10 +130,8 @@ fn find_missing(scene: &Scene<'_>, earlier: &View, peer: usize) -> Option<String
         }
     }
 
-    let (_, id, _) = earlier.entries.iter().find(|(expiry, id, value)| {
-        let stored = receiver.entries.get(id);
-        let is_stored = stored.is_some_and(|stored| id.kind != EntryKind::CUTOFF || includes(id.kind, stored, value));
-        !is_stored
+    let (_, id, _) = earlier.entries.iter().find(|(expiry, id, _)| {
+        !receiver.entries.contains(id)
             && !DISCARDABLE_KINDS.contains(&id.kind)
             && *expiry > scene.wall()
             && must_send_entry(scene, [sender, receiver], id, *expiry)

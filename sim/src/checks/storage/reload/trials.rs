@@ -11,7 +11,7 @@ use symbolon_core::crdt::{Cell, Op};
 use symbolon_core::replica::{BootError, CallId, Event, Fact, Table};
 use symbolon_core::request::Actor;
 use symbolon_core::state::{
-    Activity, CellId, EntryKind, RecoveryMark, Statement, StatementKind, UsersFileMarker, Value, View, WriteKind,
+    Activity, CellId, RecoveryMark, RevocationMark, Statement, StatementKind, UsersFileMarker, Value, View, WriteKind,
 };
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::wire::imports::{self, ImportRecord};
@@ -97,9 +97,8 @@ fn restore_single_node(node: &StoppedNode<'_>, rng: KeyedRng) -> Result<()> {
     disk.insert((Table::Imports, imports::KEY.to_vec()), record.to_bytes());
 
     let after = node.start(&node.config, read_rows(&disk))?.view();
-    let mut cutoffs = after.entries.iter().filter(|(_, id, _)| id.kind == EntryKind::CUTOFF);
-    let has_new_cutoff = cutoffs.any(|(_, id, value)| node.view.entries.get(id) != Some(value));
-    ensure!(has_new_cutoff, "restoring a single node would sign no user out");
+    let [earlier, later] = [node.view, &*after].map(|view| view.revocations(RevocationMark::Cluster).0);
+    ensure!(!earlier.covers(&later), "restoring a single node would sign no user out");
     ensure!(!after.is_recovering(), "a restored single node would wait for a peer");
     Ok(())
 }

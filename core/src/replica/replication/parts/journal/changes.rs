@@ -155,17 +155,17 @@ impl Journal {
     }
 
     /// Removes an entry locally, without a tombstone.
-    fn forget_entry(&mut self, id: EntryId) {
+    pub(crate) fn forget_entry(&mut self, id: EntryId) {
         self.head.entries.remove(&id);
         self.put_row(Table::Expiring, row::entry_key(id), None);
     }
 
     /// Handles the entries that expire after `latest`, which only a wrong clock can have made, and which peers refuse.
-    /// Cutoffs, membership statements and app sessions also cover what existed before, so they get an earlier expiry.
+    /// Membership statements and app sessions also cover what existed before, so they get an earlier expiry.
     /// The others are removed.
     pub(crate) fn limit_expiries(&mut self, latest: Wall) {
         for id in self.head.entries.expiring_after(latest) {
-            let is_kept = matches!(id.kind, EntryKind::CUTOFF | EntryKind::STATEMENT | EntryKind::APP_SESSIONS);
+            let is_kept = matches!(id.kind, EntryKind::STATEMENT | EntryKind::APP_SESSIONS);
             let value = self.head.entries.get(&id).filter(|_| is_kept).cloned();
             self.forget_entry(id);
             if let Some(value) = value {

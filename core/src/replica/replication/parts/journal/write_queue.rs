@@ -163,8 +163,8 @@ pub struct ChangeScope {
     pub record: bool,
     /// Data that is never sent to peers.
     pub local: bool,
-    /// The greatest number among the cutoffs that the change wrote, or 0.
-    pub last_cutoff: u64,
+    /// The greatest timestamp among the change's writes of revocation marks, or 0.
+    pub last_revocation: u64,
 }
 
 impl ChangeScope {
@@ -178,7 +178,7 @@ impl ChangeScope {
 pub(crate) struct WaitingCaller {
     pub call: CallId,
     pub answer: Continuation,
-    pub last_cutoff: u64,
+    pub last_revocation: u64,
     /// The number of peers that must store the change.
     pub required_acks: usize,
     /// The peers that must store it, whatever that number is.

@@ -17,7 +17,7 @@ use crate::gossip::{Gossip, WakeReason};
 use crate::replica::CallId;
 use crate::replica::replication::parts::WaitingCaller;
 use crate::replica::requests::decide::UndecidedRequest;
-use crate::state::EntryId;
+use crate::state::CellId;
 use crate::time::Tick;
 
 /// The maximum number of requests that may wait for slow work at one time.
@@ -52,7 +52,7 @@ impl PendingRequests {
     }
 
     /// Counts one more entry against an owner's quota; false if it is beyond the quota.
-    pub(crate) fn try_consume_quota(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
+    pub(crate) fn try_consume_quota(&mut self, owner: &CellId, quota: u32, now: Tick) -> bool {
         self.quotas.try_consume(owner, quota, now)
     }
 

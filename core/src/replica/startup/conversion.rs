@@ -1,0 +1,16 @@
+//! Converts the replicated state of store version 2. The conversion consists of ordinary writes, which every node makes
+//! to its own database. Each removes what it converts, so an interrupted conversion is repeated at the next start.
+
+use crate::replica::Replica;
+use crate::state::Value;
+
+impl Replica {
+    /// Makes the cutoffs permanent. This only restricts access, so it need not wait until the database is confirmed.
+    pub(in crate::replica) fn convert_cutoffs(&mut self) {
+        let view = self.journal.head().clone();
+        for (entry, cell, cutoffs) in view.unconverted_cutoffs() {
+            self.write(cell, Value::of(&cutoffs).expect("converted cutoffs are within the size of a value"));
+            self.journal.forget_entry(entry);
+        }
+    }
+}
