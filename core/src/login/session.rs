@@ -135,7 +135,7 @@ pub enum SessionFault {
     /// The cookie is invalid on every node: it is not genuine, or the session has ended.
     #[error("{0}")]
     Void(&'static str),
-    /// This node is not ready: it may lack revocations from the time when it was offline.
+    /// This node may lack revocations: it was offline, or has only the notice of one.
     #[error("this node is not ready and may lack session revocations")]
     NotYet,
 }

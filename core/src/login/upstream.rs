@@ -285,9 +285,10 @@ impl Decision for LinkUpstream {
         let id = UpstreamIdentity::id(upstream.account_issuer(), &self.who.subject);
         let Session { user, sub, .. } = &self.session;
         // The session may have ended while the user was at the provider.
-        if self.session.revalidate(on).is_err() {
-            return Err(UpstreamFault::Stale.into());
-        }
+        self.session.revalidate(on).map_err(|fault| match fault {
+            super::AccountFault::Login(super::LoginFault::NotReady) => UpstreamFault::NotReady,
+            _ => UpstreamFault::Stale,
+        })?;
         match on.state.upstream_identity(&id) {
             Some(owner) if owner.user == *user => Ok(((), Vec::new())),
             Some(_) => Err(UpstreamFault::Taken.into()),

@@ -14,7 +14,7 @@ use super::verify::TokenError;
 use super::{Form, pairwise};
 use crate::login::{OpenSession, Session, SessionFault, session};
 use crate::request::{Context, Outcome, Question};
-use crate::state::{AppRule, Client, DataKey, MissingData, View};
+use crate::state::{Activity, AppRule, Client, DataKey, MissingData, View};
 use crate::uri;
 
 /// The maximum number of characters of a rejected URI that are recorded.
@@ -99,13 +99,14 @@ impl Question for SignOut {
         let opened = self.cookie.clone().map(|cookie| OpenSession { cookie }.decide(on));
         let session = match opened {
             None => None,
-            Some(Outcome::Done { answer: Err(SessionFault::Void(_)), .. }) => {
+            Some(Outcome::Done { answer: Err(SessionFault::NotYet), .. }) if !on.state.may(Activity::Validate) => {
+                return Outcome::answer(LogoutOutcome::NotYet);
+            }
+            // This includes a session whose revocation is only announced, and may never arrive.
+            Some(Outcome::Done { answer: Err(_), .. }) => {
                 self.cookie.as_ref().and_then(|cookie| session::revocable_session(on, cookie))
             }
             Some(Outcome::Done { answer: Ok(session), .. }) => Some(session),
-            Some(Outcome::Done { answer: Err(SessionFault::NotYet), .. }) => {
-                return Outcome::answer(LogoutOutcome::NotYet);
-            }
             Some(Outcome::Missing(newer, _)) => {
                 lookup = lookup.or(Some(newer));
                 None

@@ -1,6 +1,7 @@
 //! Revocation marks: their permanence, their notices, and the size of the stamps that record them.
 
 use symbolon_core::crdt::{Hlc, Incarnation, NodeId, ReplicaId};
+use symbolon_core::login::ContinueSession;
 use symbolon_core::request::Change;
 use symbolon_core::state::{EntryKind, NOTICE_TTL, RevocationMark, View, mcp_client_key};
 
@@ -85,6 +86,23 @@ fn session_is_valid_on_a_node_that_lacks_the_latest_revocation() {
     f.node = 1;
     Event::SignOutEverywhere.apply(f);
     assert_eq!(session(f)(&behind), Accepted);
+}
+
+#[test]
+fn continued_session_keeps_a_revocation_that_only_its_issuer_had() {
+    let f = &mut Fixture::new(2);
+    f.cluster().set_partitioned(0, 1, true);
+    f.node = 1;
+    Event::SignOutEverywhere.apply(f);
+    let session = f.sign_in().session;
+
+    f.node = 0;
+    f.ask(Write(vec![Change::mark(EVA)]));
+    let continued = f.expect_ok(ContinueSession { session });
+    f.cluster().set_partitioned(0, 1, false);
+    f.cluster().run_ms(61_000);
+    f.cluster().assert_converged();
+    assert!(f.cluster().is_session_valid(0, &continued.cookie));
 }
 
 #[test]

@@ -117,7 +117,7 @@ impl SignOn {
             Outcome::Done { answer: Ok(session), .. } => attempt.decide_for_session(&session),
             Outcome::Done { answer: Err(SessionFault::Void(_)), .. } => Outcome::answer(attempt.require_sign_in()),
             Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
-                Outcome::answer(page_step(Authorization::NotNow("this node is still starting")))
+                Outcome::answer(page_step(Authorization::NotNow("this node is waiting for data from its peers")))
             }
             Outcome::Missing(missing, _) => Outcome::Missing(missing, attempt.require_sign_in()),
             Outcome::Work(work) => Outcome::Work(work),

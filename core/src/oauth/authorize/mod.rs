@@ -208,7 +208,7 @@ impl Authorize {
             Outcome::Done { answer: Ok(session), .. } => request.decide_response(Some(&session)),
             Outcome::Done { answer: Err(SessionFault::Void(_)), .. } => request.decide_response(None),
             Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
-                Outcome::answer(Authorization::NotNow("this node is still starting"))
+                Outcome::answer(Authorization::NotNow("this node is waiting for data from its peers"))
             }
             // Peers may have the data that validates the cookie. If they do not, the user is treated as signed out.
             Outcome::Missing(lookup, _) => match request.decide_response(None) {

@@ -98,7 +98,7 @@ pub(super) fn authorize(
     Ok(match (OpenSession { cookie }).decide(on) {
         Outcome::Done { answer: Ok(session), .. } => request.authorize_session(on, session),
         Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
-            Outcome::answer(Authorization::NotNow("this node is still starting"))
+            Outcome::answer(Authorization::NotNow("this node is waiting for data from its peers"))
         }
         other => other.map(|_| sign_in()),
     })

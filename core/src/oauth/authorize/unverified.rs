@@ -34,7 +34,7 @@ impl Authorize {
             Outcome::Done { answer: Ok(_), .. } => return None,
             Outcome::Done { answer: Err(SessionFault::Void(_)), .. } => Outcome::answer(sign_in),
             Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
-                Outcome::answer(Authorization::NotNow("this node is still starting"))
+                Outcome::answer(Authorization::NotNow("this node is waiting for data from its peers"))
             }
             Outcome::Missing(wanted, _) => Outcome::Missing(wanted, sign_in),
             Outcome::Work(work) => Outcome::Work(work),

@@ -16,8 +16,10 @@ impl Replica {
 
     /// Writes a mark in this replica's name.
     pub(in crate::replica) fn write_mark(&mut self, mut cell: CellId, basis: &mut ChangeScope) {
+        self.withdraw_notices(&cell);
         let excess = RevocationMark::from_cell(&cell).and_then(|mark| self.journal.head().substitute_for_mark(mark));
         if let Some((substitute, replaced)) = excess {
+            self.withdraw_notices(&substitute);
             cell = substitute;
             replaced.into_iter().for_each(|mark| _ = self.remove(mark));
         }
@@ -29,9 +31,6 @@ impl Replica {
         let timestamp = self.clock.stamp().max(Hlc(earliest));
         self.journal.write(cell.clone(), RevocationMark::value(), timestamp);
 
-        for (entry, expiry, value) in self.journal.head().notice_withdrawals(&cell.id, self.clock.wall()) {
-            self.journal.add_entry(expiry, entry, value, true);
-        }
         let dot = own.dot(self.journal.head().cells.vector().get(own));
         let (entry, value) = RevocationNotice { dot, timestamp }.to_entry(&cell.id);
         self.journal.add_entry(self.clock.wall().after(NOTICE_TTL), entry, value, true);
@@ -39,5 +38,11 @@ impl Replica {
         basis.cells = true;
         basis.entries = true;
         basis.last_revocation = basis.last_revocation.max(timestamp.0);
+    }
+
+    fn withdraw_notices(&mut self, mark: &CellId) {
+        for (entry, expiry, value) in self.journal.head().notice_withdrawals(&mark.id, self.clock.wall()) {
+            self.journal.add_entry(expiry, entry, value, true);
+        }
     }
 }

@@ -16,7 +16,7 @@ use crate::state::{
     RevocationStamp, Sub, Validity, View,
 };
 
-/// The maximum size of the stamp, which is three times that of the cookie from which they come.
+/// The maximum size of the stamp, which is three times that of the cookie from which it comes.
 const MAX_KNOWN_BYTES: usize = 12 << 10;
 
 /// The clients that a user signed in to during a session.

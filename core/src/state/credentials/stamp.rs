@@ -99,7 +99,14 @@ impl View {
     }
 
     fn stamp_of(&self, mark: RevocationMark<'_>) -> WriteVector {
+        self.stamp_with(mark, Vec::new())
+    }
+
+    /// Like [`View::stamp_of`], and lists writes that this node has not received as far as they fit.
+    fn stamp_with(&self, mark: RevocationMark<'_>, unreceived: Vec<(ReplicaId, u64)>) -> WriteVector {
         let mut known = summarize(&self.live_mark_writes(mark));
+        let room = MAX_LISTED_WRITES - known.len();
+        known.extend(unreceived.into_iter().take(room));
 
         // A replaced write is still live on a node that lacks the latest one.
         let mut replaced = Vec::from_iter(self.mark_history(mark).filter(|(_, op)| op.value.is_none()));
@@ -167,7 +174,9 @@ impl View {
             of_user.0.raise(own, op.hlc.0);
             if !self.is_revoked_by(mark, &of_user.0, StampOrigin::Presented) {
                 // A new stamp keeps the cookie from growing with each revocation.
-                of_user = self.stamp_of(mark);
+                let mut received = self.stamp_of(mark).0;
+                received.extend(self.mark_history(mark).map(|(name, op)| (name, op.hlc.0)));
+                of_user = self.stamp_with(mark, of_user.0.changes_since(&received));
             }
         }
         RevocationStamp(vec![cluster, of_user])

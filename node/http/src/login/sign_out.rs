@@ -93,7 +93,7 @@ async fn confirm_sign_out(
         Ok(LogoutOutcome::AtOnce(session, None)) => {
             sign_out_without_redirect(&app, peer, &headers, session, query).await
         }
-        Ok(LogoutOutcome::NotYet) => unavailable_page(&app, "this node is still starting"),
+        Ok(LogoutOutcome::NotYet) => unavailable_page(&app, "this node is waiting for data from its peers"),
         Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
     }
 }
@@ -123,7 +123,7 @@ async fn sign_out(
             sign_out_without_redirect(&app, peer, &headers, session, query).await
         }
         // The session may still be valid, so the browser keeps its cookie and can end it later.
-        Ok(LogoutOutcome::NotYet) => unavailable_page(&app, "this node is still starting"),
+        Ok(LogoutOutcome::NotYet) => unavailable_page(&app, "this node is waiting for data from its peers"),
         Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
     })
 }
