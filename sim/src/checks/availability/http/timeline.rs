@@ -7,7 +7,7 @@ use std::sync::Arc;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
-use symbolon_core::state::View;
+use symbolon_core::state::{EntryId, EntryKind, RevocationNotice, View};
 
 use super::HttpExchange;
 use super::causes::Exposure;
@@ -50,6 +50,8 @@ pub(crate) struct NodeTimeline {
     pub expelled: ActivePeriod,
     /// The node knows of a wrapping key that it has not fetched yet.
     pub lacks_wrapping_key: ActivePeriod,
+    /// The node has the notice of a revocation, but not its write.
+    pub awaits_revocation: ActivePeriod,
     /// The instants at which the number of the node's peers changed.
     pub peers_changed: ActivePeriod,
     /// The reasons for which the replica logged that it does not serve.
@@ -130,6 +132,10 @@ impl NodeTimeline {
         self.expelled.set_active(view.roster.is_removed(view.identity.node), at_ms);
         self.lacks_wrapping_key
             .set_active(view.wrapping_keys().any(|(id, _)| view.wrapping.get(id).is_none()), at_ms);
+        let [first, last] = [0, u8::MAX].map(|byte| EntryId::new(EntryKind::REVOCATION_NOTICE, [byte; 16]));
+        let notices = view.entries.range(first..=last);
+        let mut announced = notices.filter_map(|(id, _)| RevocationNotice::read(view.entries.get(id)?));
+        self.awaits_revocation.set_active(announced.any(|notice| !view.cells.vector().knows(notice.dot)), at_ms);
         if self.view.replace(view.clone()).is_some_and(|former| former.pinned.len() != view.pinned.len()) {
             self.peers_changed.record_instant(at_ms);
         }

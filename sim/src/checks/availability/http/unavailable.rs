@@ -160,7 +160,8 @@ fn remote_cause(scene: &HttpScene<'_>, exchange: &HttpExchange, reply: &Reply) -
     let is_lookup = reply.text().replace("&#39;", "'").contains(&Unavailable::Unheard.to_string());
     let form = exchange.request.body.as_ref().and_then(|(_, body)| Form::parse(body).ok());
     let is_redemption = form.is_some_and(|form| form.get("grant_type") == Some("authorization_code"));
-    if !is_lookup && !is_redemption {
+    let awaits_revocation = timeline.awaits_revocation.maybe_active_since(asked_ms);
+    if !is_lookup && !is_redemption && !awaits_revocation {
         return Explanation::Missing;
     }
     let is_slow = plan.faults.latency.max.ms() + plan.faults.commit.max.ms() > MAX_FAST_LATENCY_MS;
@@ -171,7 +172,10 @@ fn remote_cause(scene: &HttpScene<'_>, exchange: &HttpExchange, reply: &Reply) -
     let is_limited =
         [timeline.lacks_wrapping_key, timeline.lookup_limit].iter().any(|it| it.maybe_active_since(asked_ms));
 
-    Explanation::direct_if(is_limited || scene.timelines.iter().any(is_starting))
+    // Manual: "The change may have been lost with its node, so a notice applies for an hour".
+    let may_be_lost = awaits_revocation && scene.conditions.has_occurred(|faults| faults.data_loss);
+
+    Explanation::direct_if(is_limited || may_be_lost || scene.timelines.iter().any(is_starting))
         .or(scene.gossip_fault(exchange.node, asked_ms.saturating_sub(plan.settle_ms())))
         .or(Explanation::exempt_if(is_slow, "slow round trip"))
         .or(Explanation::exempt_if(is_divided, "transfer in parts"))
