@@ -59,6 +59,7 @@ const COVERAGE_EXEMPTIONS: &[(&str, &str)] = &[
     ("route /ui/upstream/{name}/tie POST", "not covered: linking a provider on the account page"),
     ("route /ui/account/upstreams/remove POST", "not covered: unlinking a provider on the account page"),
     ("route /api/admin/saml-certificates/{id}/compromised PUT", "not covered: compromised SAML certificates"),
+    ("collection converted_cutoffs", "simulated nodes have no database of an earlier release"),
     ("collection saml_certificate_statuses", "not covered: compromised SAML certificates"),
     ("route /api/admin/role-groups PUT", "not covered: changing the role groups"),
     ("collection role_groups", "not covered: changing the role groups"),

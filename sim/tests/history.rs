@@ -186,7 +186,7 @@ fn causes_of(history: &History, node: usize, words: &str) -> Vec<String> {
 fn causes_lead_back_to_the_steps_of_the_plan_and_no_further() {
     let history = history_of(PARTITION_PLAN);
     // The step, and the change that was made durable with it, have the same words.
-    let deletions = causes_of(&history, 1, "merge 3 changes from n1: client shop");
+    let deletions = causes_of(&history, 1, "merge 4 changes from n1: client shop");
     let is_deletion = |cause: &String| cause.starts_with("n1 delete client shop");
     assert!(deletions.len() == 2 && deletions.iter().all(is_deletion), "{deletions:?}");
     assert_eq!(causes_of(&history, 2, "up"), ["n3 kill for 300ms", "n3 down"]);
@@ -364,7 +364,10 @@ fn a_divergence_names_the_differing_objects() {
         ]
         expect = [{ converged = true }]"#,
     );
-    assert!(report.contains("differ in the profile of client shop, the expiring entry for user alice"), "{report}");
+    assert!(
+        report.contains("differ in the profile of client shop, the expiring entry for a revocation notice"),
+        "{report}"
+    );
 }
 
 #[test]

@@ -127,6 +127,8 @@ fn every_target_has_a_corpus() {
 
 #[test]
 fn each_collection_with_a_type_has_its_target() {
-    let kinds = symbolon_core::state::COLLECTIONS.iter().filter(|kind| !kind.name.ends_with("_statuses"));
+    let kinds = symbolon_core::state::COLLECTIONS
+        .iter()
+        .filter(|kind| !kind.name.ends_with("_statuses") && kind.name != "revocation_marks");
     assert_eq!(targets::COLLECTION_COUNT, kinds.count(), "add the type to MEMBERS in targets/members.rs");
 }

@@ -115,8 +115,11 @@ fn is_about_app(entry: &Value, app: &str) -> bool {
     let parts = stored.read_subject();
     let is_record = |(collection, id): (&str, &str)| match collection {
         "clients" | "app" | "app_rules" | "app_logos" | "app_certificates" => id == app,
-        "app_denials" | "app_password_statuses" | "consents" | "revocation_marks" => {
+        "app_denials" | "app_password_statuses" | "consents" => {
             id.rsplit_once(" in ").is_some_and(|(_, id)| id == app)
+        }
+        "revocation_marks" => {
+            id.strip_prefix("access in ").and_then(|id| id.rsplit_once(" in ")).is_some_and(|(_, id)| id == app)
         }
         _ => false,
     };

@@ -151,7 +151,7 @@ pub(super) async fn resume(app: &PageContext, visitor: SignInContext<'_>, query:
     let origin = pending().as_ref().filter(|pending| pending.accepts(ticket, app.now()))?.origin.clone();
     // A sign-in would fail now, and use up the ticket.
     if !app.handle.view().may(Activity::Issue(app.clock.now())) {
-        return Some(retry_page(app, "this node is still starting"));
+        return Some(retry_page(app, "this node is not ready"));
     }
     if is_same_origin(&origin, &app.origin) {
         return redeem(app, visitor, ticket).await;

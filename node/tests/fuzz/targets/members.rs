@@ -86,6 +86,7 @@ pub const COLLECTION_CHECKS: &[fn(&[u8]) -> bool] = &[
     round_trips::<ProvisionedGroup>,
     round_trips::<ProvisioningMark>,
     round_trips::<symbolon_core::state::PendingReview>,
+    round_trips::<symbolon_core::state::ConvertedCutoffs>,
     round_trips::<symbolon_core::state::FailoverRecord>,
     round_trips::<symbolon_core::state::OpenRemoval>,
     round_trips::<symbolon_core::state::UnmanagedAccount>,
@@ -220,6 +221,8 @@ fn integration_seeds() -> Vec<Vec<u8>> {
         encode_value(&ProvisionedGroup::default()),
         encode_value(&ProvisioningMark::default()),
         encode_value(&symbolon_core::state::PendingReview::default()),
+        // One converted cutoff.
+        [&[0x58, 32][..], &[1; 32]].concat(),
         encode_value(&symbolon_core::state::FailoverRecord::default()),
         encode_value(&symbolon_core::state::OpenRemoval::default()),
         // An unmanaged account with the ID "1" and the name "a".
