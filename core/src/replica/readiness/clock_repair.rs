@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use super::parts::{Gap, is_confirmed_by_majority};
 use crate::config::FRAME_WINDOW;
-use crate::crdt::Epoch;
+use crate::crdt::{Epoch, NodeId};
 use crate::gossip::Peer;
 use crate::replica::Replica;
 use crate::replica::replication::parts::MAX_ENTRY_AHEAD;
@@ -91,9 +91,9 @@ impl Replica {
             self.require_resync(); // Entries below the mark were refused when peers sent them.
         }
         let set_back = self.clock.take_correction();
-        // Peers that shared the fast clock reject this incarnation's earlier timestamps as possible replays.
-        let may_look_replayed = set_back > FRAME_WINDOW / 2 && !self.gossip.peers.is_empty();
-        if may_look_replayed {
+        // Peers that shared the fast clock reject this incarnation's earlier timestamps as possible replays. And its next
+        // write of a revocation mark would have to follow the one that the fast clock has dated.
+        if set_back > FRAME_WINDOW / 2 {
             let next = fresh_incarnation(self.journal.replica_id().incarnation, self.clock.wall(), &self.crypto);
             self.switch_incarnation(next);
         }
@@ -137,14 +137,23 @@ impl Replica {
     /// confirm the clock first: one that is behind would admit replays of frames from before the boot. An error within
     /// `max_clock_drift` passes by itself.
     fn correct_boot_time(&mut self) {
-        let booted = self.clock.wall().before(self.clock.tick().since(self.clock.started_at()));
-        let head = self.journal.head();
-        if booted.after(head.config.gossip.max_clock_drift) >= head.booted {
-            return;
-        }
+        let Some(booted) = self.corrected_boot_time() else { return };
         if self.clock.is_proven() && self.gossip.peers.values().any(Peer::confirms_clock) {
             self.journal.correct_boot_time(booted, self.clock.now());
         }
+    }
+
+    /// The boot time by the current clock, if the clock was ahead at boot.
+    fn corrected_boot_time(&self) -> Option<Wall> {
+        let booted = self.clock.wall().before(self.clock.tick().since(self.clock.started_at()));
+        (booted.after(self.max_drift()) < self.journal.head().booted).then_some(booted)
+    }
+
+    /// Whether only a membership round can make this peer confirm the corrected clock. A peer that verifies its restored
+    /// members refuses other rounds, while this node rejects its requests as older than the boot.
+    pub(in crate::replica) fn needs_clock_confirmation_from(&self, node: NodeId) -> bool {
+        let is_refusing = |peer: &Peer| peer.unavailable_since().is_some() && !peer.confirms_clock();
+        self.corrected_boot_time().is_some() && self.gossip.peers.get(&node).is_some_and(is_refusing)
     }
 
     /// The end of the last epoch that is over by every clock within `max_clock_drift`. Nodes purge whole epochs, so

@@ -159,7 +159,11 @@ impl Replica {
         }
         let was_asked = self.presentations.is_asking(peer);
         if message.is_membership_only || self.recovery.is_verifying_members() || was_asked {
-            self.gossip.complete_round(peer, exchange, self.clock.tick());
+            let now = self.clock.tick();
+            if self.needs_clock_confirmation_from(peer) {
+                self.gossip.peers.entry(peer).and_modify(|peer| peer.record_contact(now));
+            }
+            self.gossip.complete_round(peer, exchange, now);
             if was_asked {
                 self.presentations.stop_awaiting(peer);
                 // This round took the place of an ordinary one.
@@ -434,7 +438,10 @@ impl Replica {
         if !self.journal.durable().pinned.contains_key(&node) {
             return; // The peer's pin is not durable yet. No request is sent, so no round has failed.
         }
-        let half = match self.presentations.begin_asking(node) || self.recovery.is_verifying_members() {
+        let is_membership_only = self.presentations.begin_asking(node)
+            || self.recovery.is_verifying_members()
+            || self.needs_clock_confirmation_from(node);
+        let half = match is_membership_only {
             true => Some((self.membership_message(None), SentSummary::default())),
             false => self
                 .with_local_state(|replica, local| Some(replica.gossip.peers.get_mut(&node)?.compose_request(local))),
