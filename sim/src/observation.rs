@@ -6,7 +6,7 @@ use std::sync::Arc;
 use foldhash::quality::FixedState;
 use symbolon_core::crdt::{Dot, Incarnation, NodeId, ReplicaId};
 use symbolon_core::replica::{CallId, Fact, Row};
-use symbolon_core::state::{CellId, EntryId, View};
+use symbolon_core::state::{CellId, EntryId, EntryKind, RevocationNotice, View};
 use symbolon_core::time::Wall;
 
 use crate::client::{Call, CallResult};
@@ -224,6 +224,14 @@ pub enum PeerChannel {
     /// The node opened a link for an attacker who has the identity keys and the link secret, but swaps the IDs of the
     /// two nodes.
     Swapped,
+}
+
+/// Whether the node has the notice of a revocation, but not the write that it announces.
+pub(crate) fn has_pending_notice(view: &View) -> bool {
+    let [first, last] = [0, u8::MAX].map(|byte| EntryId::new(EntryKind::REVOCATION_NOTICE, [byte; 16]));
+    let mut notices =
+        view.entries.range(first..=last).filter_map(|(id, _)| RevocationNotice::read(view.entries.get(id)?));
+    notices.any(|notice| !view.cells.vector().knows(notice.dot))
 }
 
 /// Whether the node reports one of the conditions in which, according to the manual, it validates nothing.

@@ -16,10 +16,10 @@ use super::knowledge::{DeliveryStatus, RequestEffects};
 use super::population::exists;
 use super::title::UnclaimedTitle;
 use crate::coverage::NamedCounters;
-use crate::environment::conditions::FaultConditions;
+use crate::environment::conditions::{ActivePeriod, FaultConditions};
 use crate::history::FrameDecoder;
 use crate::model::delivery::AcknowledgedEntries;
-use crate::observation::{DiskContinuity, Moment, Observation};
+use crate::observation::{DiskContinuity, Moment, Observation, has_pending_notice};
 use crate::plan::Plan;
 
 const DAY_MS: u64 = 86_400_000;
@@ -88,6 +88,8 @@ pub(crate) struct ModeledNode {
     pub acknowledged: AcknowledgedEntries,
     /// Counts the starts of the node and the changes of its readiness.
     pub epoch: u64,
+    /// When the node had the notice of a revocation without its write.
+    pub pending_notice: ActivePeriod,
     pub probes: ProbeProgress,
     command: Option<usize>,
     pub is_leaving: bool,
@@ -312,6 +314,7 @@ impl Model {
             let open = self.events.iter_mut().filter(|event| event.node == node && event.effects.is_none());
             open.for_each(|event| event.encryption_keys.extend(wrapping_key_id(view)));
         }
+        self.nodes[node].pending_notice.set_active(has_pending_notice(view), at_ms);
         self.nodes[node].view = Some(Arc::clone(view));
         self.update_deliveries(node, at_ms);
     }

@@ -229,6 +229,10 @@ impl InvariantInput<'_> {
         if self.rules.needs_peers || self.model.may_replace_keys(self.knowledge) {
             return true;
         }
+        // Manual: "A node that has only the notice returns 503 for the affected credentials".
+        if self.model.nodes[self.knowledge.node].pending_notice.was_active_since(self.knowledge.began_ms) {
+            return true;
+        }
         let (faults, profile, gossip) = (&self.model.conditions, &self.plan.faults, self.plan.gossip.config());
         let detection_ms = (gossip.heartbeat * 2 + gossip.interval + gossip.round_timeout).as_millis() as u64;
         // A peer behind a one-way link keeps announcing changes that it cannot deliver.

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
-use symbolon_core::state::{EntryId, EntryKind, RevocationNotice, View};
+use symbolon_core::state::View;
 
 use super::HttpExchange;
 use super::causes::Exposure;
 use crate::checks::replication::receipts::http::DurableChange;
 use crate::environment::conditions::{ActivePeriod, FaultPeriods};
-use crate::observation::Observation;
+use crate::observation::{Observation, has_pending_notice};
 
 /// The maximum number of changes that are remembered. A plan makes far fewer at one node while a request is open.
 const MAX_CHANGES: usize = 4096;
@@ -132,10 +132,7 @@ impl NodeTimeline {
         self.expelled.set_active(view.roster.is_removed(view.identity.node), at_ms);
         self.lacks_wrapping_key
             .set_active(view.wrapping_keys().any(|(id, _)| view.wrapping.get(id).is_none()), at_ms);
-        let [first, last] = [0, u8::MAX].map(|byte| EntryId::new(EntryKind::REVOCATION_NOTICE, [byte; 16]));
-        let notices = view.entries.range(first..=last);
-        let mut announced = notices.filter_map(|(id, _)| RevocationNotice::read(view.entries.get(id)?));
-        self.awaits_revocation.set_active(announced.any(|notice| !view.cells.vector().knows(notice.dot)), at_ms);
+        self.awaits_revocation.set_active(has_pending_notice(view), at_ms);
         if self.view.replace(view.clone()).is_some_and(|former| former.pinned.len() != view.pinned.len()) {
             self.peers_changed.record_instant(at_ms);
         }

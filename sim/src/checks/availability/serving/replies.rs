@@ -235,7 +235,10 @@ impl ServingCheck {
             && !may_be_superseded
             && !conditions.faults(node).has_failed_disk
             && history.commits.handles_replies(at_ms, &gossip);
-        if is_handled && offset_ms.unsigned_abs() + HANDLING_MS < drift_ms {
+        // A delayed reply can have the peer's time from before a step, which a later reply has already shown.
+        let is_outdated =
+            conditions.periods(peer).clock_fault.was_active_since(requested_ms) && link.different_clock.is_active();
+        if is_handled && !is_outdated && offset_ms.unsigned_abs() + HANDLING_MS < drift_ms {
             history.clock.record_agreement(peer, requested_ms);
         }
 
