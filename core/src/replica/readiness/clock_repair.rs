@@ -133,12 +133,12 @@ impl Replica {
         self.clock.reset_to(latest.unwrap_or_default());
     }
 
-    /// Recomputes the boot time if the clock was ahead at boot, because frames sent before that time are rejected. Peers must
-    /// confirm the clock first: one that is behind would admit replays of frames from before the boot. An error within
-    /// `max_clock_drift` passes by itself.
+    /// Recomputes the boot time if the clock was ahead at boot, because frames sent before that time are rejected. The
+    /// clock must be proven first: one that is behind would admit replays of frames from before the boot. No peer need
+    /// confirm it, because a peer that has moved can announce its address only in the frames that are rejected. An error
+    /// within `max_clock_drift` passes by itself.
     fn correct_boot_time(&mut self) {
-        let Some(booted) = self.corrected_boot_time() else { return };
-        if self.clock.is_proven() && self.gossip.peers.values().any(Peer::confirms_clock) {
+        if let Some(booted) = self.corrected_boot_time().filter(|_| self.clock.is_proven()) {
             self.journal.correct_boot_time(booted, self.clock.now());
         }
     }
