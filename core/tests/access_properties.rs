@@ -51,7 +51,10 @@ impl RandomState {
             let (exists, belongs, was_another) = (!self.once_in(5), self.once_in(2), self.once_in(8));
             self.set(group, exists.then_some(&Group::default()));
             let sub = Some(if was_another { Sub([8; 16]) } else { EVA });
-            self.set(&Membership::id("eva", group), belongs.then_some(&Membership { sub }));
+            self.set(
+                &Membership::id("eva", group),
+                belongs.then_some(&sub.map(Membership::manual).unwrap_or_default()),
+            );
         }
         let second_factor = self.once_in(3).then_some(SecondFactor::Required);
         let rule = AppRule { groups: self.random_groups(), second_factor, ..AppRule::default() };

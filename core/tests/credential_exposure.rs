@@ -418,3 +418,15 @@ fn record_survives_deletion_and_does_not_apply_to_the_next_user_of_the_name() {
     assert!(view.get::<Exposure>(&Exposure::id("eva", sub)).unwrap().password);
     assert!(!view.exposure("eva").unwrap().password);
 }
+
+#[test]
+fn apps_do_not_receive_a_group_while_its_role_is_withheld() {
+    let mut cluster = cluster();
+    reset_password(&mut cluster, hal(), None);
+    promote_by_apply(&mut cluster);
+    let groups = |cluster: &Cluster| Vec::from_iter(cluster.view(0).effective_groups("eva").map(str::to_owned));
+    assert!(groups(&cluster).is_empty() && !cluster.view(0).is_effective_member("eva", ADMINS));
+
+    reset_password(&mut cluster, Actor::Operator, None);
+    assert_eq!(groups(&cluster), [ADMINS]);
+}

@@ -128,7 +128,7 @@ fn group_needs_a_mapping_unless_all_its_members_come_from_its_directory_namesake
     let mut cluster = cluster();
     write(&mut cluster, "first", vec![user("eva"), user_with("kim", &json!({ "groups": ["cn=Crew,dc=x"] }))]);
     for (group, member) in [("local", USER), ("manual", "eva")] {
-        let membership = Membership { sub: cluster.view(0).user(member).map(|user| user.sub) };
+        let membership = cluster.view(0).user(member).map(|user| Membership::manual(user.sub)).unwrap_or_default();
         let changes =
             [Change::put(group, &Group::default()), Change::put(Membership::id(member, group), &membership)];
         cluster.ask(0, Write(changes.map(Result::unwrap).into()));

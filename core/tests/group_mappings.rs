@@ -8,15 +8,15 @@ use symbolon_core::admin::apply::{self, ApplyRun, DesiredObject, Plan};
 use symbolon_core::admin::scim::{CreateScimResource, MemberEdit, ScimInput};
 use symbolon_core::admin::*;
 use symbolon_core::login::{LinkUpstream, LogInFromUpstream, Session, UnlinkUpstream, session};
-use symbolon_core::request::{Actor, Refusal, UserDenial};
+use symbolon_core::request::{Actor, Change, Refusal, UserDenial};
 use symbolon_core::state::{
-    Namespace, ObjectKind, SectionName, SectionSettings, SettingValue, TokenDenial, TokenGrant, TokenRole,
-    UpstreamIdentity,
+    CollectionValue, Membership, Namespace, ObjectKind, ScimMark, SectionName, SectionSettings, SettingValue,
+    TokenDenial, TokenGrant, TokenRole, UpstreamIdentity,
 };
 use symbolon_core::testkit::{ADMINS, USER};
 
-use crate::common::cluster::Cluster;
-use crate::common::requests::work_identity;
+use crate::common::cluster::{Cluster, Write};
+use crate::common::requests::{new_user, work_identity};
 
 const NEEDS_GRANT: Result<(), Refusal> = Err(Refusal::Forbidden(TokenDenial::Grant(TokenGrant::Administrators)));
 
@@ -135,7 +135,7 @@ fn removal_by_hand_lasts_until_the_grantor_or_an_administrator_grants_again() {
         assert!(sign_in(cluster, 0, &["IT"]));
         cluster.expect_ok(0, membership(ADMINS, false));
         assert!(cluster.view(0).overridden_mapped_groups("eva").contains(ADMINS));
-        save_mappings(cluster, section, &["IT = admins", "Sales = staff"]);
+        save_mappings(cluster, section.clone(), &["IT = admins", "Sales = staff"]);
         assert!(!sign_in(cluster, 0, &["IT"]));
 
         let list = |cluster: &mut Cluster, is_listed: bool| {
@@ -146,7 +146,8 @@ fn removal_by_hand_lasts_until_the_grantor_or_an_administrator_grants_again() {
         cluster.expect_ok(0, membership(ADMINS, false));
         cluster.expect_ok(0, membership(ADMINS, true));
         assert!(cluster.view(0).overridden_mapped_groups("eva").is_empty());
-        assert!(list(cluster, true) && !list(cluster, false), "the mapping still manages the membership");
+        assert!(list(cluster, true));
+        assert_eq!(list(cluster, false), section == source(), "only a provider ends a manual membership");
     }
 }
 
@@ -161,6 +162,115 @@ fn sign_in_concurrent_with_the_mappings_removal_leaves_no_role() {
     assert!(sign_in(cluster, 1, &["it"]));
     cluster.heal(0, 1, 30_000);
     assert!(!cluster.view(0).is_admin("eva"));
+}
+
+#[test]
+fn mappings_removed_on_two_nodes_leave_no_membership() {
+    let cluster = &mut cluster_with_eva(2);
+    [provider(), source()].into_iter().for_each(|section| save_mappings(cluster, section, &["IT = admins"]));
+    assert!(sign_in(cluster, 0, &["IT"]));
+    cluster.run_ms(2_000);
+
+    cluster.set_partitioned(0, 1, true);
+    for (node, section) in [provider(), source()].into_iter().enumerate() {
+        let save = mapping_request(cluster, section, &[]);
+        cluster.expect_ok(node, save);
+        assert!(cluster.view(node).is_admin("eva"));
+    }
+    cluster.heal(0, 1, 30_000);
+    assert!(!cluster.view(0).is_admin("eva"));
+}
+
+#[test]
+fn unbacked_grant_does_not_return_with_its_mapping() {
+    let cluster = &mut cluster_with_eva(2);
+    save_mappings(cluster, provider(), &["it = admins"]);
+    cluster.run_ms(2_000);
+    cluster.set_partitioned(0, 1, true);
+    save_mappings(cluster, provider(), &[]);
+    assert!(sign_in(cluster, 1, &["it"]));
+    cluster.heal(0, 1, 30_000);
+
+    save_mappings(cluster, provider(), &["it = admins"]);
+    assert!(!cluster.view(0).is_admin("eva"), "she may have left the provider's group since");
+    assert!(sign_in(cluster, 0, &["it"]));
+}
+
+/// Creates a reusable invitation as eva, and returns a check that it is still valid.
+fn invitation_by_eva(cluster: &mut Cluster) -> impl Fn(&mut Cluster) -> bool + use<> {
+    let (lifetime, creator) = (Duration::from_secs(3_600), Actor::User("eva".into()));
+    let create = CreateInvitation { description: String::new(), lifetime, max_uses: 1, groups: [].into(), creator };
+    let secret = cluster.expect_ok(0, create).link.rsplit('/').next().expect("a path").to_owned();
+    move |cluster| cluster.ask(0, ReadInvitation { secret: secret.clone().into() }).is_ok()
+}
+
+#[test]
+fn second_grant_continues_the_membership_but_rejoining_does_not() {
+    let cluster = &mut cluster_with_eva(1);
+    save_mappings(cluster, provider(), &["it = admins"]);
+    assert!(sign_in(cluster, 0, &["it"]));
+    let is_valid = invitation_by_eva(cluster);
+
+    save_mappings(cluster, source(), &["IT = admins"]);
+    save_mappings(cluster, source(), &[]);
+    assert!(is_valid(cluster));
+    assert!(!sign_in(cluster, 0, &[]) && sign_in(cluster, 0, &["it"]));
+    assert!(!is_valid(cluster));
+}
+
+/// Writes a membership of eva as store version 2 did, with these origin marks of the provider.
+fn write_former_membership(cluster: &mut Cluster, group: &str, tags: &[&str]) {
+    let sub = cluster.view(0).user("eva").expect("she exists").sub;
+    let user = &blake3::hash(format!("eva\u{1f}{sub}").as_bytes()).to_hex()[..24];
+    let mark = |tag| Change::put(format!("/origin/{user}upstream.work\u{1f}{tag}\u{1f}{group}"), &ScimMark {});
+    let mut changes = Vec::from_iter(tags.iter().map(|tag| mark(tag).expect("a valid mark")));
+
+    let mut membership = Membership::default();
+    membership.sub = Some(sub);
+    changes.extend(Change::put(Membership::id("eva", group), &membership).ok().filter(|_| tags != ["removed"]));
+    cluster.ask(0, Write(changes));
+}
+
+#[test]
+fn former_origins_become_grants_and_keep_the_members_invitations() {
+    let cluster = &mut cluster_with_eva(1);
+    ["staff", "gone", "blocked"].into_iter().for_each(|group| cluster.add_group(0, group));
+    save_mappings(cluster, provider(), &["it = admins", "it = blocked"]);
+    assert!(!sign_in(cluster, 0, &[]));
+
+    let tag = &blake3::hash(b"it").to_hex()[..16];
+    write_former_membership(cluster, ADMINS, &[]);
+    assert_eq!(Vec::from_iter(cluster.view(0).unreviewed_memberships()), [("eva", ADMINS)]);
+    let is_valid = invitation_by_eva(cluster);
+    let user =
+        &blake3::hash(format!("eva\u{1f}{}", cluster.view(0).user("eva").unwrap().sub).as_bytes()).to_hex()[..24];
+    let origin = format!("/origin/{user}upstream.work\u{1f}{tag}\u{1f}{ADMINS}");
+    cluster.ask(0, Write(vec![Change::put(origin, &ScimMark {}).unwrap()]));
+    for (group, tags) in [("staff", &[][..]), ("gone", &[tag]), ("blocked", &["removed"])] {
+        write_former_membership(cluster, group, tags);
+    }
+
+    cluster.reboot(0);
+    cluster.run_ms(5_000);
+    let view = cluster.view(0);
+    assert_eq!(Vec::from_iter(view.groups_of("eva")), ["IT", ADMINS, "staff"]);
+    assert!(view.ids(ScimMark::COLLECTION, "").all(|id| !id.starts_with("/origin/")));
+    assert_eq!(view.unreviewed_memberships().count(), 0);
+    assert!(is_valid(cluster));
+
+    assert!(sign_in(cluster, 0, &["it"]) && !cluster.view(0).is_member("eva", "blocked"));
+    save_mappings(cluster, provider(), &[]);
+    assert_eq!(Vec::from_iter(cluster.view(0).groups_of("eva")), ["IT", "staff"]);
+}
+
+#[test]
+fn role_of_unknown_origin_is_listed_until_an_administrator_adds_it_again() {
+    let cluster = &mut cluster_with_eva(1);
+    write_former_membership(cluster, ADMINS, &[]);
+    assert_eq!(cluster.view(0).unreviewed_memberships().count(), 1);
+
+    cluster.expect_ok(0, membership(ADMINS, true));
+    assert!(cluster.view(0).is_admin("eva") && cluster.view(0).unreviewed_memberships().count() == 0);
 }
 
 fn session_of_eva(cluster: &Cluster) -> Session {
@@ -281,4 +391,87 @@ fn copying_an_administrators_address_needs_the_grant() {
     {
         assert_eq!(cluster.ask(0, OnBehalfOf(token.clone(), edit("eva", profile))).map(drop), expected);
     }
+}
+
+#[test]
+fn removal_by_hand_outlasts_the_mapping() {
+    for section in [provider(), source()] {
+        let cluster = &mut cluster_with_eva(1);
+        save_mappings(cluster, section.clone(), &["IT = admins"]);
+        assert!(sign_in(cluster, 0, &["IT"]));
+        cluster.expect_ok(0, membership(ADMINS, false));
+
+        for mappings in [&[][..], &["IT = admins"]] {
+            save_mappings(cluster, section.clone(), mappings);
+            assert!(!sign_in(cluster, 0, &["IT"]));
+        }
+    }
+}
+
+#[test]
+fn section_that_grants_the_only_administrator_cannot_be_removed() {
+    let cluster = &mut cluster_with_eva(1);
+    save_mappings(cluster, source(), &["IT = admins"]);
+    cluster.expect_ok(0, SetMembership { user: USER.into(), group: ADMINS.into(), belongs: false });
+    assert!(cluster.ask(0, RemoveSettings { section: source() }).is_err());
+}
+
+/// Signs eva in at the provider, and returns whether ada, into whom she was merged, is then an administrator.
+fn sign_in_as_ada(cluster: &mut Cluster, groups: &[&str]) -> bool {
+    sign_in(cluster, 0, groups);
+    cluster.view(0).is_admin("ada")
+}
+
+fn cluster_with_ada(section: SectionName) -> Cluster {
+    let mut cluster = cluster_with_eva(2);
+    save_mappings(&mut cluster, section, &["IT = admins"]);
+    assert!(sign_in(&mut cluster, 0, &["IT"]));
+    cluster.expect_ok(0, new_user("ada", &[], None));
+    cluster.run_ms(2_000);
+    cluster
+}
+
+fn merge_into_ada(cluster: &mut Cluster) {
+    cluster.expect_ok(0, MergeUsers { user: "ada".into(), duplicate: "eva".into() });
+}
+
+#[test]
+fn merge_keeps_an_administrators_removal_from_a_mapped_group() {
+    for section in [provider(), source()] {
+        let cluster = &mut cluster_with_ada(section);
+        cluster.expect_ok(0, membership(ADMINS, false));
+        merge_into_ada(cluster);
+        assert!(!cluster.view(0).is_admin("ada") && !sign_in_as_ada(cluster, &["IT"]));
+    }
+}
+
+#[test]
+fn withdrawal_that_is_concurrent_with_a_merge_suspends_the_user_and_outlasts_enabling() {
+    for (section, is_manual) in [(provider(), true), (source(), true), (provider(), false)] {
+        let cluster = &mut cluster_with_ada(section);
+        cluster.set_partitioned(0, 1, true);
+        merge_into_ada(cluster);
+        assert!(sign_in_as_ada(cluster, &["IT"]));
+        match is_manual {
+            true => cluster.expect_ok(1, membership(ADMINS, false)),
+            false => assert!(!sign_in(cluster, 1, &[])),
+        }
+        cluster.heal(0, 1, 30_000);
+        assert!(cluster.view(0).is_suspended_user("ada"));
+
+        cluster.expect_ok(0, SetDisabled { name: "ada".into(), disabled: false });
+        assert!(cluster.view(0).is_active_user("ada") && !cluster.view(0).is_admin("ada"));
+        assert_eq!(sign_in_as_ada(cluster, &["IT"]), !is_manual);
+    }
+}
+
+#[test]
+fn duplicate_that_is_enabled_again_has_left_its_source_groups() {
+    let cluster = &mut cluster_with_ada(source());
+    merge_into_ada(cluster);
+    assert!(cluster.ask(0, MergeUsers { user: "eva".into(), duplicate: "ada".into() }).is_err());
+
+    cluster.expect_ok(0, SetDisabled { name: "eva".into(), disabled: false });
+    let view = cluster.view(0);
+    assert!(view.groups_of("eva").next().is_none() && view.is_admin("ada") && view.is_active_user("ada"));
 }

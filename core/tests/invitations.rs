@@ -158,7 +158,7 @@ fn new_user_gets_no_role_no_recreated_group_and_no_leftover_membership() {
     cluster.ask(0, DeleteGroup { name: "recreated".into() }).expect("it exists");
     cluster.add_group(0, "recreated");
     let later = cluster.ask(0, creation_request(1, &["recreated"])).expect("it exists again");
-    let leftover = Change::put(Membership::id("eva", ADMINS), &Membership { sub: None }).expect("valid");
+    let leftover = Change::put(Membership::id("eva", ADMINS), &Membership::default()).expect("valid");
     cluster.ask(0, Write(vec![leftover]));
     cluster.reconfigure(0, Config { admin_group: "owners".into(), helper_group: "desk".into(), ..config("n1") });
     cluster.run_ms(100);

@@ -76,6 +76,7 @@ mod login_upstream;
 mod members_bounds;
 mod members_cluster_key;
 mod members_joining;
+mod members_key_replacement;
 mod members_leaving;
 mod members_queries;
 mod merging;

@@ -10,14 +10,14 @@ use symbolon_core::admin::scim::{CreateScimResource, ScimInput};
 use symbolon_core::admin::*;
 use symbolon_core::config::{StaticUser, Upstream};
 use symbolon_core::login::{LinkUpstream, LogInFromUpstream, LogInWithKerberos, UpstreamFault};
-use symbolon_core::request::{Actor, DirectoryResponse};
+use symbolon_core::request::{Actor, Change, DirectoryResponse};
 use symbolon_core::state::{
-    AppDenial, CollectionValue, Namespace, ObjectKind, SectionName, SectionSettings, SettingValue, Sub, TokenRole,
-    UpstreamIdentity,
+    AppDenial, CollectionValue, Namespace, ObjectKind, ScimMark, SectionName, SectionSettings, SettingValue, Sub,
+    TokenRole, UserConflict, status,
 };
 use symbolon_core::testkit::{ADMINS, PASSWORD, USER};
 
-use crate::common::cluster::Cluster;
+use crate::common::cluster::{Cluster, Write};
 use crate::common::requests::{WithDirectoryResponse, invalid_field, login, new_user, work_identity};
 
 const ADDRESS: &str = "e.berg@example.org";
@@ -245,7 +245,7 @@ fn merge_moves_the_account_and_keeps_the_restrictions_of_both_users() {
         assert_eq!(sign_in(&mut cluster, source, "eva").as_deref(), Some("eva"), "{source:?}");
 
         let view = cluster.view(0);
-        assert!(view.user("eva-2").is_none() && view.user("eva").unwrap().sub == sub);
+        assert!(!view.is_active_user("eva-2") && view.user("eva").unwrap().sub == sub);
         assert!(view.offboarding_schedule("eva").is_some());
         assert!(view.get::<AppDenial>(&AppDenial::id(sub, &client)).is_some());
         assert_eq!(view.credential("eva").unwrap().is_in_directory(), !matches!(source, Source::Provider));
@@ -298,9 +298,11 @@ fn restrictions_that_are_concurrent_with_a_merge_reach_the_user_once() {
     cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     assert_eq!(sign_in(&mut cluster, Source::Provider, "eva"), None);
-    assert!(cluster.view(0).get::<AppDenial>(&denial_id).is_some());
+    let token = cluster.api_token_actor("script", TokenRole::Admin, &[]);
+    assert!(cluster.ask(0, OnBehalfOf(token, SetDisabled { name: "eva".into(), disabled: false })).is_err());
 
     cluster.expect_ok(0, SetDisabled { name: "eva".into(), disabled: false });
+    assert!(cluster.view(0).get::<AppDenial>(&denial_id).is_some());
     cluster.expect_ok(0, denial("eva", false));
     cluster.run_ms(10_000);
     assert_eq!(sign_in(&mut cluster, Source::Provider, "eva").as_deref(), Some("eva"));
@@ -331,76 +333,116 @@ fn heal_partition(cluster: &mut Cluster) {
 }
 
 #[test]
-fn account_orphaned_by_concurrent_merges_creates_a_disabled_user() {
-    for target in ["kim", "tom"] {
-        let mut cluster = partitioned_cluster_with_linked_users();
-        cluster.expect_ok(0, merge("eva", "tom"));
-        cluster.expect_ok(1, merge(target, "eva"));
-        heal_partition(&mut cluster);
-        for attempt in 0..2 {
-            assert_eq!(sign_in(&mut cluster, Source::Provider, "tom"), None, "{target}, attempt {attempt}");
-        }
+fn opposite_merges_leave_both_users_disabled_and_intact() {
+    let mut cluster = partitioned_cluster_with_linked_users();
+    cluster.expect_ok(0, merge("eva", "tom"));
+    cluster.expect_ok(1, merge("tom", "eva"));
+    heal_partition(&mut cluster);
+    for name in ["eva", "tom"] {
+        assert!(cluster.view(0).credential(name).is_some());
+        assert_eq!(sign_in(&mut cluster, Source::Provider, name), None);
+    }
 
-        let name = cluster.view(0).upstream_identity(&UpstreamIdentity::id("work", "tom")).unwrap().user.clone();
-        cluster.expect_ok(0, SetDisabled { name: name.clone(), disabled: false });
-        assert_eq!(sign_in(&mut cluster, Source::Provider, "tom"), Some(name));
+    cluster.expect_ok(0, merge("eva", "tom"));
+    cluster.expect_ok(0, SetDisabled { name: "eva".into(), disabled: false });
+    for name in ["eva", "tom"] {
+        assert_eq!(sign_in(&mut cluster, Source::Provider, name).as_deref(), Some("eva"));
     }
 }
 
 #[test]
-fn factor_that_is_concurrent_with_a_merge_disables_only_a_user_without_one() {
-    for has_own_factor in [false, true] {
+fn factor_deletion_or_second_merge_that_is_concurrent_with_a_merge_suspends_the_user() {
+    for change in ["factor", "deletion", "merge"] {
         let mut cluster = partitioned_cluster_with_linked_users();
-        if has_own_factor {
-            let session = cluster.sign_in(0, "eva", PASSWORD).session;
-            cluster.add_authenticator(0, session);
-        }
         cluster.expect_ok(0, merge("eva", "tom"));
-        let session = cluster.sign_in(1, "tom", PASSWORD).session;
-        cluster.add_authenticator(1, session);
+        match change {
+            "factor" => {
+                let session = cluster.sign_in(1, "tom", PASSWORD).session;
+                cluster.add_authenticator(1, session);
+            }
+            "deletion" => cluster.expect_ok(1, DeleteUser { name: "tom".into() }),
+            _ => cluster.expect_ok(1, merge("kim", "tom")),
+        }
         heal_partition(&mut cluster);
-        assert_eq!(cluster.view(0).is_active_user("eva"), has_own_factor);
-        assert_eq!(cluster.view(0).has_second_factor("eva"), has_own_factor);
+        let conflicts = Vec::from_iter(cluster.view(0).user_conflicts("eva"));
+        assert_eq!(conflicts, [UserConflict::RestrictedDuplicate("tom".into())], "{change}");
+        assert_eq!(cluster.view(0).is_active_user("kim"), change != "merge");
 
+        // A later change of the duplicate must not hide the concurrent one.
+        _ = cluster.ask(0, EndSessions { user: "tom".into() });
+        assert!(!cluster.view(0).is_active_user("eva"), "{change}");
         cluster.expect_ok(0, SetDisabled { name: "eva".into(), disabled: false });
         cluster.run_ms(10_000);
-        assert!(cluster.view(0).is_active_user("eva"));
+        assert!(cluster.view(1).is_active_user("eva"), "{change}");
     }
 }
 
 #[test]
-fn concurrent_merges_of_one_duplicate_share_its_disabling_but_not_a_later_one() {
-    for disabled in [false, true] {
-        let mut cluster = partitioned_cluster_with_linked_users();
-        cluster.expect_ok(0, merge("eva", "tom"));
-        cluster.expect_ok(1, SetDisabled { name: "tom".into(), disabled });
-        cluster.expect_ok(1, merge("kim", "tom"));
-        heal_partition(&mut cluster);
-        assert_eq!(["eva", "kim"].map(|name| cluster.view(0).is_active_user(name)), [!disabled; 2]);
-
-        cluster.expect_ok(0, SetDisabled { name: "eva".into(), disabled: false });
-        cluster.expect_ok(0, SetDisabled { name: "kim".into(), disabled: true });
-        cluster.run_ms(10_000);
-        assert!(cluster.view(0).is_active_user("eva"));
-    }
-}
-
-#[test]
-fn sequential_merges_name_reuse_and_deletion_disable_no_user() {
+fn sequential_merges_name_reuse_and_deletion_suspend_no_user() {
     let mut cluster = partitioned_cluster_with_linked_users();
     cluster.expect_ok(0, merge("eva", "tom"));
     cluster.expect_ok(0, merge("kim", "eva"));
+    cluster.expect_ok(0, DeleteUser { name: "tom".into() });
     cluster.expect_ok(0, new_user("tom", &[], Some(Password::Hash(PASSWORD.into()))));
     cluster.run_ms(1_000);
     let session = cluster.sign_in(0, "tom", PASSWORD).session;
     cluster.add_authenticator(0, session);
     heal_partition(&mut cluster);
-    assert!(cluster.view(0).has_second_factor("tom"));
+    cluster.expect_ok(1, SetDisabled { name: "tom".into(), disabled: true });
+    cluster.run_ms(5_000);
     assert_eq!(sign_in(&mut cluster, Source::Provider, "tom").as_deref(), Some("kim"));
+}
 
-    cluster.expect_ok(0, DeleteUser { name: "kim".into() });
-    assert!(sign_in(&mut cluster, Source::Provider, "tom").is_none(), "the deleted user's account awaits approval");
-    assert!(!cluster.view(0).user("tom").expect("the namesake").is_disabled);
+/// Signs in the account `twin` on a node, under a name of its choice.
+fn sign_in_as_twin(cluster: &mut Cluster, node: usize, name: &str) -> Option<String> {
+    let identity = work_identity("twin", &json!({ "preferred_username": name }));
+    Some(cluster.ask(node, LogInFromUpstream(identity)).ok()?.signed_in()?.session.user)
+}
+
+#[test]
+fn twins_of_a_provider_account_share_a_disabling_or_deletion() {
+    for (twin, is_deleted) in [("ivo.berg", false), ("ivo.berg", true), ("ivo", true)] {
+        let mut cluster = partitioned_cluster_with_linked_users();
+        cluster.run_ms(30_000);
+        assert!(
+            sign_in_as_twin(&mut cluster, 1, twin).is_some() && sign_in_as_twin(&mut cluster, 0, "ivo").is_some()
+        );
+        match is_deleted {
+            true => cluster.expect_ok(1, DeleteUser { name: twin.into() }),
+            false => cluster.expect_ok(1, SetDisabled { name: twin.into(), disabled: true }),
+        }
+        heal_partition(&mut cluster);
+        cluster.reboot(0);
+        cluster.run_ms(5_000);
+        for node in 0..2 {
+            assert_eq!(sign_in_as_twin(&mut cluster, node, "ivo"), None, "{twin}, {is_deleted}");
+            assert!(cluster.view(node).is_suspended_user("ivo"), "{twin}, {is_deleted}");
+        }
+
+        if !is_deleted {
+            cluster.expect_ok(0, merge("ivo", twin));
+            assert!(!cluster.view(0).is_active_user("ivo"));
+        }
+        cluster.expect_ok(0, SetDisabled { name: "ivo".into(), disabled: false });
+        assert_eq!(sign_in_as_twin(&mut cluster, 0, "ivo").as_deref(), Some("ivo"), "{twin}, {is_deleted}");
+    }
+}
+
+#[test]
+fn former_merge_is_converted_and_suspends_the_user_if_the_duplicate_was_restricted() {
+    for is_restricted in [false, true] {
+        let mut cluster = partitioned_cluster_with_linked_users();
+        let [eva, tom] = ["eva", "tom"].map(|name| cluster.view(0).user(name).unwrap().sub);
+        let marks = [format!("/merged/{tom}/gone"), format!("/merged-into/{tom}/{eva}/eva")];
+        let mut changes = Vec::from(marks.map(|id| Change::put(id, &ScimMark {}).unwrap()));
+        changes.extend(is_restricted.then(|| Change::deny(status::USERS, "gone")));
+        cluster.ask(0, Write(changes));
+
+        cluster.reboot(0);
+        heal_partition(&mut cluster);
+        assert_eq!(cluster.view(1).is_suspended_user("eva"), is_restricted);
+        assert!(cluster.view(1).ids(ScimMark::COLLECTION, "").all(|id| !id.starts_with("/merged")));
+    }
 }
 
 #[test]
@@ -492,4 +534,16 @@ fn user_whom_allowed_groups_refuses_loses_only_the_mapped_groups() {
     assert_eq!(attempt("1", &json!({ "hasgroups": true })), (refused, true), "the groups are unknown");
     assert_eq!(attempt("1", &json!({ "groups": ["it"] })), (refused, false));
     assert_eq!(attempt("1", &admitted), (None, true));
+}
+
+#[test]
+fn account_that_a_merge_replaced_awaits_approval() {
+    let mut cluster = cluster_without_directory(None);
+    let sign_in = |cluster: &mut Cluster, account: &str| {
+        cluster.ask(0, LogInFromUpstream(work_identity(account, &json!({ "preferred_username": "max" })))).is_ok()
+    };
+    assert!(sign_in(&mut cluster, "old") && !sign_in(&mut cluster, "new"));
+
+    cluster.expect_ok(0, merge("max", "max-2"));
+    assert!(sign_in(&mut cluster, "new") && !sign_in(&mut cluster, "old"));
 }

@@ -222,3 +222,10 @@ fn two_apps_receive_different_sids_for_one_session() {
     });
     assert_ne!(first, second);
 }
+
+#[test]
+fn sign_out_under_a_fast_clock_ends_the_session_that_seems_expired() {
+    let mut flow = with_logout_redirect();
+    flow.world.now = now_plus_s(400 * 24 * 3600);
+    assert!(matches!(sign_out(&flow, &[], true), LogoutOutcome::AtOnce(Some(_), None)));
+}

@@ -97,6 +97,7 @@ fn signed_record() -> NodeRecord {
         local_sections: Default::default(),
         role_groups: None,
         issuer_fingerprint: None,
+        cluster_key_fingerprint: None,
         ldap_url: Default::default(),
         unconfirmed: None,
         supersedes: None,

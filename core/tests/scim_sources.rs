@@ -1,5 +1,7 @@
 //! Tests inbound SCIM: the life cycle of provisioned users and groups, their sign-ins, and the limits of a source.
 
+mod twins;
+
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -11,7 +13,8 @@ use symbolon_core::login::{LinkUpstream, LogInFromUpstream, UpstreamFault};
 use symbolon_core::request::{Actor, Context, Question, Refusal, WorkResults};
 use symbolon_core::state::Namespace::{self, Groups, Users};
 use symbolon_core::state::{
-    CollectionValue, ObjectKind, ScimMark, SectionName, SectionSettings, SettingValue, TokenDenial, TokenRole, View,
+    ObjectKind, SectionName, SectionSettings, SettingValue, SubjectOwnership, TokenDenial, TokenRole, UserConflict,
+    View,
 };
 use symbolon_core::testkit::{ADMINS, PASSWORD, USER};
 
@@ -246,10 +249,6 @@ fn active_user_whom_an_administrator_deleted_is_refused_until_provisioned_again(
 fn membership_whose_grants_end_on_both_sides_of_a_partition_is_withdrawn() {
     let mut f = Fixture::new(2);
     f.save_source(&["Sales = staff", "Support = staff"]);
-    // These users sort first, and fill the first batch of the check.
-    for index in 0..250 {
-        f.create(Users, json!({ "userName": format!("b{index}") })).unwrap();
-    }
     let (eva, max) = (f.hire().id, f.create(Users, json!({ "userName": "max" })).unwrap().id);
     let [sales, support] = ["Sales", "Support"]
         .map(|name| f.create(Groups, json!({ "displayName": name, "members": [eva, max] })).unwrap().id);
@@ -373,86 +372,17 @@ fn token_is_confined_and_ends_with_its_source() {
 }
 
 #[test]
-fn concurrent_creations_yield_one_user_and_edits_merge() {
-    for name in ["Eva", "eve"] {
-        let mut f = Fixture::new(2);
-        let retry = |f: &mut Fixture| _ = f.create(Users, json!({ "userName": name, "externalId": "e1" })).unwrap();
-        f.concurrently([&|f| _ = f.hire(), &retry]);
-        assert_eq!(f.view().scim_ids(SOURCE, Users).len(), 1);
-        let id = f.view().scim_ids(SOURCE, Users)[0].to_owned();
-        let set = |f: &mut Fixture, field: &str| _ = f.patch(Users, &id, json!({ field: "x" })).unwrap();
-        assert!(f.view().user("eve").is_none());
-        f.concurrently([&|f| set(f, "title"), &|f| set(f, "nickName")]);
-        let merged = f.view().scim_resource(SOURCE, Users, &id).unwrap().attributes;
-        assert!(merged.contains_key("title") && merged.contains_key("nickName"));
-    }
-}
-
-#[test]
-fn many_copies_are_merged_without_a_backlog() {
+fn concurrent_creations_under_one_name_yield_one_user_and_edits_merge() {
     let mut f = Fixture::new(2);
-    let create = |f: &mut Fixture| {
-        for number in 0..40 {
-            let user = json!({ "userName": format!("p{number}-{}", f.node), "externalId": format!("e{number}") });
-            f.create(Users, user).unwrap();
-        }
-    };
-    f.concurrently([&create, &create]);
-    let remaining = |node| (0..40).filter(|number| f.view().user(&format!("p{number}-{node}")).is_some()).count();
-    assert_eq!((remaining(0), remaining(1)), (40, 0));
-}
+    f.concurrently([&|f| _ = f.hire(), &|f| _ = f.hire()]);
+    assert!(f.view().is_active_user("eva"));
+    let [id] =
+        f.view().scim_ids(SOURCE, Users).into_iter().map(str::to_owned).collect::<Vec<_>>().try_into().unwrap();
 
-#[test]
-fn merged_copy_passes_on_its_disabling() {
-    for by_source in [true, false] {
-        let mut f = Fixture::new(2);
-        let retry = |f: &mut Fixture| {
-            f.create(Users, json!({ "userName": "eve", "externalId": "e1", "active": false })).unwrap();
-            if !by_source {
-                f.ask(SetDisabled { name: "eve".into(), disabled: true }).unwrap();
-            }
-        };
-        f.concurrently([&|f| _ = f.hire(), &retry]);
-        assert!(f.view().user("eve").is_none() && f.view().user("eva").unwrap().is_disabled);
-        assert_eq!(f.view().is_disabled_by_scim("eva"), by_source);
-    }
-}
-
-#[test]
-fn disabled_mark_ends_with_an_enabling_or_a_deletion() {
-    let mut f = Fixture::new(2);
-    let id = f.hire().id;
-    let is_marked = |f: &Fixture| f.view().ids(ScimMark::COLLECTION, "").any(|it| it.contains("/user-disabled/"));
-    f.set_active(&id, false).unwrap();
-    assert!(is_marked(&f));
-    f.ask(SetDisabled { name: "eva".into(), disabled: false }).unwrap();
-    assert!(!is_marked(&f));
-    f.concurrently([&|f| f.delete(Users, &id), &|f| _ = f.set_active(&id, false).unwrap()]);
-    assert!(!is_marked(&f));
-}
-
-#[test]
-fn protected_copy_blocks_neither_the_merge_nor_the_end_of_access() {
-    for is_deleted in [false, true] {
-        let mut f = Fixture::new(2);
-        let first = |f: &mut Fixture| {
-            let id = f.hire().id;
-            if is_deleted {
-                f.delete(Users, &id);
-            }
-        };
-        let retry = |f: &mut Fixture| {
-            let created = f.create(Users, json!({ "userName": "eve", "externalId": "e1" })).unwrap().created;
-            f.ask(EditUser { name: "eve".into(), profile: json!({ "protected": true }), password: None }).unwrap();
-            let at = created.after(Duration::from_secs(3_600));
-            f.ask(ScheduleOffboarding { name: "eve".into(), at, by: Actor::Operator }).unwrap();
-        };
-        f.concurrently([&first, &retry]);
-        let (kept, removed) = if is_deleted { ("eve", "eva") } else { ("eva", "eve") };
-        let user = f.view().user(kept).unwrap();
-        assert_eq!((user.is_disabled, user.profile.protected), (is_deleted, Some(true)));
-        assert!(f.view().user(removed).is_none() && f.view().offboarding_schedule(kept).is_some());
-    }
+    let set = |f: &mut Fixture, field: &str| _ = f.patch(Users, &id, json!({ field: "x" })).unwrap();
+    f.concurrently([&|f| set(f, "title"), &|f| set(f, "nickName")]);
+    let merged = f.view().scim_resource(SOURCE, Users, &id).unwrap().attributes;
+    assert!(merged.contains_key("title") && merged.contains_key("nickName"));
 }
 
 #[test]
@@ -575,6 +505,10 @@ fn mappable_attributes_follow_the_source() {
 }
 
 /// Adds the user `local`, who has eva's address.
+fn enable(f: &mut Fixture, name: &str) -> Result<(), Refusal> {
+    f.ask(SetDisabled { name: name.into(), disabled: false })
+}
+
 fn add_local_user(f: &mut Fixture, is_verified: bool) {
     let profile = json!({ "email": "eva@work.example", "email_verified": is_verified });
     f.ask(AddUser { profile, ..new_user("local", &[], None) }).expect("a new user");
@@ -635,21 +569,28 @@ fn later_match_is_reported_at_a_deactivation_until_it_is_dismissed() {
 }
 
 #[test]
-fn merged_user_receives_the_sources_groups_and_a_concurrent_deactivation() {
-    let mut f = Fixture::new(2);
-    f.concurrently([&|f| _ = f.hire(), &|f| add_local_user(f, false)]);
-    assert_eq!(f.view().duplicate_users(10).len(), 1);
-    let id = f.view().scim_ids(SOURCE, Users)[0].to_owned();
-    f.create(Groups, json!({ "displayName": "IT", "members": [id] })).unwrap();
+fn merged_user_is_suspended_by_a_concurrent_deactivation_or_removal_from_a_group() {
+    for is_removed in [false, true] {
+        let mut f = Fixture::new(2);
+        f.concurrently([&|f| _ = f.hire(), &|f| add_local_user(f, false)]);
+        assert_eq!(f.view().duplicate_users(10).len(), 1);
+        let id = f.view().scim_ids(SOURCE, Users)[0].to_owned();
+        let group = f.create(Groups, json!({ "displayName": "IT", "members": [id] })).unwrap().id;
 
-    let merge = |f: &mut Fixture| f.ask(MergeUsers { user: "local".into(), duplicate: "eva".into() }).unwrap();
-    f.concurrently([&merge, &|f| _ = f.set_active(&id, false).unwrap()]);
-    assert!(f.view().user("eva").is_none() && !f.view().is_active_user("local"));
+        let merge = |f: &mut Fixture| f.ask(MergeUsers { user: "local".into(), duplicate: "eva".into() }).unwrap();
+        let restrict = |f: &mut Fixture| match is_removed {
+            true => _ = f.patch(Groups, &group, json!({ "members": [] })).unwrap(),
+            false => _ = f.set_active(&id, false).unwrap(),
+        };
+        f.concurrently([&merge, &restrict]);
+        f.set_active(&id, true).unwrap();
+        assert!(f.view().is_suspended_user("local"), "only an administrator ends a suspension");
 
-    // Otherwise the source could not rehire the person.
-    assert_eq!(f.set_active(&id, true), Ok(true));
-    assert!(f.view().is_admin("local"));
-    assert_eq!(f.sign_in("s1", "e1").as_deref(), Ok("local"));
+        enable(&mut f, "local").unwrap();
+        assert_eq!(f.view().is_admin("local"), !is_removed);
+        assert_eq!(f.sign_in("s1", "e1").as_deref(), Ok("local"));
+        assert!(f.view().duplicate_users(10).is_empty());
+    }
 }
 
 #[test]

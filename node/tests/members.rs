@@ -2,6 +2,7 @@
 
 mod ca_key;
 mod keep;
+mod rotate_key;
 
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;

@@ -431,9 +431,13 @@ async fn a_row_that_cannot_be_read_is_moved_aside_with_all_others() {
 #[tokio::test]
 async fn a_database_with_a_hole_is_moved_aside() {
     assert_starts_empty_after(|database| {
+        // A reader that outlives the node's own connection leaves the pages in the log.
+        rusqlite::Connection::open(database)
+            .and_then(|it| it.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)"))
+            .unwrap();
         let file = std::fs::OpenOptions::new().write(true).open(database).expect("our file");
         let end = file.metadata().expect("our file").len();
-        assert!(end > 8 * 4096, "the log was folded in when the node stopped");
+        assert!(end > 8 * 4096);
         for page in (4096..end).step_by(4096) {
             std::os::unix::fs::FileExt::write_all_at(&file, &[0xa5; 2048], page).expect("our file");
         }

@@ -43,6 +43,7 @@ const NOT_SUBMITTED: &[&str] = &[
     "/ui/nodes/failover/confirm",
     "/ui/settings/webhooks/{name}/deliveries/{id}/redeliver",
     "/ui/account/upstreams/remove",
+    "/ui/people/{name}/merge",
     "/ui/upstream/{name}/back",
     "/ui/upstream/{name}/tie",
 ];

@@ -165,9 +165,9 @@ fn every_action_round_trips_through_toml() {
     let script_step = "[[step]]\non = \"n1\"\ndo = { operation = \"sign-in\" }\n";
     let plan = Plan::parse("p.toml", &format!("{head}{setup}{text}{script_step}{clone}")).unwrap();
     assert_eq!(
-        plan.acts.len() + 1,
+        plan.acts.len() + 2,
         StepAction::KEYS.len(),
-        "each verb once, except `perform`, which excludes `operation`"
+        "each verb once, except `perform`, which excludes `operation`, and `replace-cluster-key`, which excludes `expel`"
     );
     let written = plan.to_toml();
     for action in ACTIONS {

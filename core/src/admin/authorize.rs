@@ -10,7 +10,7 @@ use super::node_invitations::record_inviter;
 use super::recovery::{bootstrap_view, refuse_stale_no_op};
 use crate::compact::CollectTree;
 use crate::login::exposure::CredentialChannel;
-use crate::login::provisioned::derive_mapped_changes;
+use crate::login::mapped_changes::derive_mapped_changes;
 use crate::login::{RecheckOutcome, RecheckUser, Session};
 use crate::request::{
     Actor, AuditDetails, Change, Context, Outcome, Question, Refusal, SubjectParts, UserDenial, Work,

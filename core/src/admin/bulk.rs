@@ -97,7 +97,7 @@ impl BulkEdit {
             profile.insert("email_verified".to_owned(), Value::Null);
         }
         let before = profile.keys().map(|field| (field.clone(), old[field].clone())).collect_tree();
-        let is_settled = user.is_disabled && !must_rewrite_denial(view, status::USERS, name);
+        let is_settled = view.is_denied(status::USERS, name) && !must_rewrite_denial(view, status::USERS, name);
         let disabled = (disabled && !is_settled).then_some(true);
         let mut edit = BulkEdit { profile, before, disabled, ..BulkEdit::default() };
         if let Some(groups) = groups {
@@ -146,6 +146,9 @@ impl BulkEdit {
             let problem =
                 Message::new("bulk_enables_offboarded", "this user was offboarded: enable them individually", &[]);
             return Err(Invalid::with_message("user", problem).into());
+        }
+        if let Some(conflict) = view.user_conflicts(name).first().filter(|_| self.disabled == Some(false)) {
+            return Err(Invalid::with_message("user", conflict.describe(view, name)).into());
         }
         if self.disabled == Some(false) && view.is_unapproved(name) {
             let problem = Message::new(

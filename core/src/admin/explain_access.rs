@@ -26,6 +26,10 @@ pub struct AccessExplanation {
     pub client: String,
     /// The first reason why the user is denied access. See [`AccessExplanation::may_use`] for the result.
     pub barred: Option<DenialReason>,
+    /// The explanation of the conflict that suspends the user, if there is one.
+    pub conflict: Option<String>,
+    /// Whether the user belongs to a group that the app admits, but that group's role is withheld.
+    pub is_group_withheld: bool,
     /// What else makes the sign-in fail.
     pub obstacle: Option<SignInObstacle>,
     /// Whether the user has an account, but no password, passkey or linked account yet.
@@ -127,10 +131,15 @@ impl Decision for ExplainAccess {
         let apps: Vec<&str> = std::iter::once(id).chain(servers).collect();
         let denial =
             if key.is_some() { existing_user_denial(on, user, &apps)? } else { new_user_denial(on, user, &apps)? };
+        let is_group_withheld = view.has_withheld_role(user)
+            && matches!(&denial, Some(DenialReason::InNoGroup(groups))
+                if groups.iter().any(|group| view.is_member(user, view.group_key(group))));
         let mut verdict = AccessExplanation {
+            is_group_withheld,
             user: user.to_owned(),
             client: id.to_owned(),
             barred: denial,
+            conflict: view.user_conflicts(user).first().map(|conflict| conflict.describe(view, user).text),
             obstacle: SignInObstacle::of_account(view, user),
             awaits_invitation: key.is_some() && !view.has_sign_in_method(user),
             lockout: view.passkey_lockout(user),
@@ -154,14 +163,17 @@ fn existing_user_denial(
 ) -> Result<Option<DenialReason>, EarlyExit<Refusal>> {
     let view = on.state;
     let denial = |changes: &[Change]| {
-        let is_member =
-            |group: &str| membership_change(changes, user, group).unwrap_or_else(|| view.is_member(user, group));
+        let is_member = |group: &str| {
+            membership_change(changes, user, group).unwrap_or_else(|| view.is_effective_member(user, group))
+        };
         // Under a policy, every sign-in has two factors.
         let is_mfa = view.requires_two_factors(user);
         apps.iter().find_map(|app| view.may_use_with_groups(user, app, is_mfa, is_member).err())
     };
     Ok(match (denial(&[]), directory_status(on, user)) {
-        (stored @ Some(DenialReason::Disabled), _) | (stored, DirectoryStatus::Unmanaged) => stored,
+        (stored @ Some(DenialReason::Disabled), _) => stored,
+        (_, DirectoryStatus::Unmanaged) if view.has_lost_external_account(user) => Some(DenialReason::Ended),
+        (stored, DirectoryStatus::Unmanaged) => stored,
         (_, DirectoryStatus::NeedsQuery(work)) => return Err(EarlyExit::Work(work)),
         (_, DirectoryStatus::Active(changes)) => denial(&changes),
         (_, DirectoryStatus::Inactive) => Some(DenialReason::Ended),
@@ -240,6 +252,7 @@ impl AccessExplanation {
         let AccessExplanation { user, client, has_passkey, needs_app_password, .. } = self;
         match denial {
             DenialReason::Unknown => format!("no: user {user} does not exist"),
+            DenialReason::Disabled if let Some(conflict) = &self.conflict => format!("no: {conflict}"),
             DenialReason::Disabled => {
                 format!("no: {user} is disabled; to enable the account, run `symbolon user enable {user}`")
             }
@@ -262,6 +275,10 @@ impl AccessExplanation {
                      all users"
                 )
             }
+            DenialReason::InNoGroup(_) if self.is_group_withheld => format!(
+                "no: {client} admits a role group of {user}, but the role is withheld because of an exposed credential; \
+                 to activate it, run `symbolon user reset {user}` on a node's host"
+            ),
             DenialReason::InNoGroup(groups) if groups.is_empty() => {
                 format!(
                     "no: no group has access to {client}; to grant access, run `symbolon app set {client} \

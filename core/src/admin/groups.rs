@@ -9,12 +9,13 @@ use super::apply_patch;
 use crate::compact::CollectTree;
 use crate::fault::Message;
 use crate::login::exposure;
-use crate::login::membership_origin::record_manual_change;
+use crate::login::group_grants::record_manual_change;
 use crate::request::{
     AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation, SideEffect, SubjectParts,
 };
 use crate::state::{
-    CollectionValue, Group, Membership, NameClaimant, Namespace, RevocationMark, ScimMark, View, WriteKind,
+    CollectionValue, Group, Membership, MembershipOrigin, NameClaimant, Namespace, RevocationMark, ScimMark, View,
+    WriteKind,
 };
 
 /// The most memberships that one step of a group's deletion removes. All other writes wait for the step.
@@ -242,15 +243,24 @@ impl Decision for SetMembership {
         let id = Membership::id(&self.user, &self.group);
         // Accepting exposed credentials writes the membership again, so that it requires the same permission.
         let is_withheld = on.state.confers_role(&self.group) && on.state.withholds_role(&self.user, &self.group);
-        let mut changes = match (on.state.of_user::<Membership>(&self.user, &id).is_some(), self.belongs) {
-            (true, true) if !is_withheld => Vec::new(),
+        let mut changes = match (on.state.is_member(&self.user, &self.group), self.belongs) {
+            (true, true) if is_withheld || on.state.needs_review(&self.user, &self.group) => {
+                let value = match on.state.membership_origin(&self.user, user.sub, &self.group) {
+                    MembershipOrigin::Manual => Membership::manual(user.sub),
+                    MembershipOrigin::Granted(all) => {
+                        Membership::granted(user.sub, all.into_iter().cloned().collect())
+                    }
+                };
+                vec![Change::put(id, &on.state.continued_membership(&self.user, &self.group, value))?]
+            }
+            (true, true) => Vec::new(),
             // This wins against an addition that the node has not received. It overrides no group mapping, because
             // that would block the future grants of a user who may never have been a member.
             (false, false) if on.state.records_absent_removal(Membership::COLLECTION) => {
                 return Ok(((), vec![Change::remove::<Membership>(&id)]));
             }
             (false, false) => Vec::new(),
-            (_, true) => vec![Change::put(id, &Membership { sub: Some(user.sub) })?],
+            (false, true) => vec![Change::put(id, &Membership::manual(user.sub))?],
             (true, false) => vec![Change::remove::<Membership>(&id)],
         };
         if !changes.is_empty() {

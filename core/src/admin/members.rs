@@ -32,10 +32,6 @@ pub struct Invitation {
 #[derive(Debug)]
 pub struct Invite;
 
-/// Sets the cluster key of a standalone node that has none. The statement is signed by that key and admits the node.
-#[derive(Debug)]
-pub struct FoundCluster(pub Statement);
-
 /// A request to join the cluster with an invitation.
 #[derive(Clone, Debug)]
 pub struct Join {
@@ -133,35 +129,6 @@ impl Decision for Invite {
         let invitation = Invitation { fingerprint, seed: on.idempotent_bytes("node invitation", "") };
         let change = Change::Invite(invitation_id(&invitation.key(on.crypto).public()));
         Ok((invitation, vec![change]))
-    }
-}
-
-impl Decision for FoundCluster {
-    /// The cluster key, which the node's configuration adopts.
-    type Value = PublicPoint;
-    type Fault = Refusal;
-
-    const NAME: &'static str = "found_cluster";
-
-    fn write_kind(&self) -> WriteKind {
-        WriteKind::Recovery
-    }
-
-    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<PublicPoint> {
-        let FoundCluster(statement) = self;
-        let reject = |problem: &str| Err(Refusal::invalid("cluster", problem).into());
-        if on.state.roster.key().is_some() {
-            return reject("this cluster already has a cluster key, which cannot be replaced");
-        }
-        // Pinned peers would not know the key, so each side would treat the other as an unknown node.
-        if !on.state.pinned.is_empty() {
-            return Err(no_cluster_key().into());
-        }
-        let admits_self = statement.word == StatementKind::Admit && statement.subject() == on.state.identity.node;
-        match admits_self && statement.is_signed(on.crypto, &statement.author) {
-            true => Ok((statement.author, Vec::new())),
-            false => reject("the membership statement does not admit this node, or its signature is invalid"),
-        }
     }
 }
 

@@ -10,6 +10,7 @@ pub mod apply;
 mod authorize;
 mod bulk;
 mod clients;
+mod cluster_key;
 mod conflicts;
 mod crud;
 mod default_scopes;
@@ -41,6 +42,7 @@ pub mod scim;
 mod sessions;
 mod settings;
 mod site_hosts;
+mod user_merge;
 mod user_status;
 mod users;
 
@@ -57,9 +59,10 @@ pub use clients::{
     ClientOptions, CreateClient, CreateClientWithOptions, DeleteClient, EditClient, NewClientCredentials,
     RotateSecret, new_client,
 };
+pub use cluster_key::{FoundCluster, KeyReplacement, ReplaceClusterKey};
 pub use conflicts::ResolveConflict;
 pub use crud::{PutItem, RemoveItem};
-pub use duplicates::{MergeUsers, SeparateUser};
+pub use duplicates::SeparateUser;
 pub use explain_access::{AccessExplanation, ExplainAccess, SignInObstacle};
 pub use factors::ResetFactors;
 pub use failover::{ConfirmFailover, RecordFailoverDrill, RecordFailoverTest, WithdrawFailoverConfirmation};
@@ -72,8 +75,7 @@ pub use invitations::{
 pub use keys::{RotateSigningKey, SetWrappingKey, WithdrawSigningKey};
 pub use logos::{RemoveAppLogo, SetAppLogo};
 pub use members::{
-    FoundCluster, Invitation, Invite, Join, Leave, LeaveOutcome, SubmitStatements, fingerprint, join_message,
-    welcome_message,
+    Invitation, Invite, Join, Leave, LeaveOutcome, SubmitStatements, fingerprint, join_message, welcome_message,
 };
 pub use node_invitations::{ListedInvitation, RevokeNodeInvitation, node_invitations};
 pub use nodes::{PeerInfo, PinPeer, SharedClusterSettings};
@@ -90,6 +92,7 @@ pub use roles::SetRoleGroups;
 pub use sessions::{EndAppAccess, EndListedSession, EndOwnSessions, EndSession, EndSessions, RevokeEverything};
 pub use settings::{RemoveSettings, SaveSettings, SectionUpdate};
 pub use site_hosts::{ReleaseHost, shared_host_warnings};
+pub use user_merge::MergeUsers;
 pub use user_status::UserStatus;
 pub(crate) use users::import_users;
 pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, UpdateUser, import_users_file};

@@ -13,7 +13,7 @@ use super::detachment::settle_provider_users;
 use super::roles::check_administrator_remains;
 use crate::compact::CollectTree;
 use crate::fault::{Invalid, Message};
-use crate::login::provisioned::derive_mapped_changes;
+use crate::login::mapped_changes::derive_mapped_changes;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
     Client, CollectionValue, MAX_INTEGRATIONS, MAX_PROVIDERS, Namespace, PreviousSigningSecret, SectionName,
@@ -398,6 +398,10 @@ impl Decision for RemoveSettings {
             changes.extend(users.into_iter().flat_map(|user| Change::revoke(Revocation::User(user), state)));
         }
         changes.insert(0, removal);
+
+        let mut after = state.clone();
+        changes.iter().for_each(|change| change.preview(&mut after));
+        check_administrator_remains("section", state, &after)?;
         Ok(((), changes))
     }
 }

@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 use zeroize::Zeroizing;
 
 use super::detachment::detach_from_directory;
+use super::merged_users::resolve_conflicts;
 use super::{SetMembership, apply_patch, must_rewrite_denial};
 use crate::compact::CollectTree;
 use crate::config::StaticUser;
@@ -110,7 +111,7 @@ impl AddUser {
         let mut changes = new_user_changes(&login_name, profile, sub, hash, on.now.wall)?;
         for group in &self.groups {
             on.state.get::<Group>(group).ok_or_else(|| Refusal::not_found("group", group.as_str()))?;
-            changes.push(Change::put(Membership::id(&login_name, group), &Membership { sub: Some(sub) })?);
+            changes.push(Change::put(Membership::id(&login_name, group), &Membership::manual(sub))?);
         }
         Ok((sub, changes))
     }
@@ -224,9 +225,18 @@ impl Decision for SetDisabled {
     }
 
     fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
-        let Some(user) = on.state.user(&self.name) else {
-            return Err(not_found(&self.name).into());
-        };
+        let mut changes = self.status_changes(on)?;
+        if let Some(&sub) = on.state.get::<Sub>(&self.name).filter(|_| !self.disabled) {
+            changes.extend(resolve_conflicts(on.state, &self.name, sub)?);
+        }
+        Ok(((), changes))
+    }
+}
+
+impl SetDisabled {
+    /// The changes of the status alone. They resolve no conflict, which only an administrator may do.
+    pub(super) fn status_changes(&self, on: &Context<'_>) -> Result<Vec<Change>, Refusal> {
+        let user = on.state.user(&self.name).ok_or_else(|| not_found(&self.name))?;
         if let Some(subject) = on.state.contested_subject(&self.name, user.sub).filter(|_| !self.disabled) {
             let problem =
                 format!("{subject:?} was also imported for another user: delete the user who must not have it");
@@ -245,14 +255,6 @@ impl Decision for SetDisabled {
             }
             (true, false) => vec![Change::reinstate(status::USERS, &self.name)],
         };
-        if !changes.is_empty()
-            && let Some(mark) = on.state.scim_disabled_mark(&self.name)
-        {
-            changes.extend(match self.disabled {
-                true => Some(Change::scim_mark(mark)),
-                false => Change::remove_if_present::<ScimMark>(on.state, &mark),
-            });
-        }
         if !self.disabled {
             changes.extend(remove_approval_marks(on.state, &self.name, user.sub));
         } else if on.state.is_awaiting_approval(&self.name) {
@@ -262,7 +264,7 @@ impl Decision for SetDisabled {
         if is_disabled != self.disabled {
             changes.extend(Change::remove_if_present::<OffboardingRecord>(on.state, &self.name));
         }
-        Ok(((), changes))
+        Ok(changes)
     }
 }
 
@@ -385,7 +387,7 @@ fn import_user(state: &View, user: &StaticUser, now: Wall) -> Result<Vec<Change>
             changes.push(Change::put(group, &Group { protected, ..Group::default() })?);
             changes.extend(Change::clear_previous_groups(state, &[group]));
         }
-        changes.push(Change::put(Membership::id(&user.name, group), &Membership { sub: Some(sub) })?);
+        changes.push(Change::put(Membership::id(&user.name, group), &Membership::manual(sub))?);
     }
     Ok(changes)
 }

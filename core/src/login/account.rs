@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::enrolment;
-use super::membership_origin::Origins;
 use super::passkey::{self, Ceremony};
 use super::password::{IssuedSession, LoginFault};
 use super::session::{self, Session};
@@ -579,7 +578,6 @@ impl Decision for UnlinkUpstream {
         }
         let mut changes = self.session.with_revocation(on, Vec::new());
         changes.extend(unlink_changes(account, identity)?);
-        changes.extend(Origins::read(on.state, user, identity.sub).withdraw_provider_grants(&identity.issuer));
         Ok(((), changes))
     }
 }

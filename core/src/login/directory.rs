@@ -41,7 +41,7 @@ pub(crate) fn directory_status(on: &Context<'_>, user: &str) -> DirectoryStatus 
         {
             let (upstream, subject) = (directory.name.clone(), found.clone());
             let identity = ExternalIdentity { upstream, subject, claims: claims.clone(), authenticated: None };
-            let sub = on.state.user(user).map(|user| user.sub);
+            let Some(sub) = on.state.user(user).map(|user| user.sub) else { return DirectoryStatus::Inactive };
             let mut changes = identity.sync_changes(on.state, directory, user, sub);
             changes.extend(clear_revocation(on.state, directory, found));
             DirectoryStatus::Active(changes)

@@ -343,6 +343,15 @@ pub(crate) fn revocable_session(on: &Context<'_>, cookie: &str) -> Option<Sessio
     is_revocable.then_some(session)
 }
 
+/// The session of a cookie that is invalid only because it has expired by this node's clock, which may be fast.
+pub(crate) fn expired_session(on: &Context<'_>, cookie: &str) -> Option<Session> {
+    let sealed = EncryptedCookie::parse(cookie)?;
+    let session = sealed.decrypt(on, on.state.wrapping.get(sealed.key_id)?)?;
+
+    let was_valid = !has_ended(on.state, &session, session.authenticated.max(session.began));
+    (was_valid && session.expires <= on.now.wall).then_some(session)
+}
+
 /// The user to whom a genuine cookie was issued. The result does not prove that the user is signed in.
 pub(super) fn cookie_owner(on: &Context<'_>, cookie: &str) -> Option<Sub> {
     let sealed = EncryptedCookie::parse(cookie)?;

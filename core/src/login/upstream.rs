@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 use super::LoginFault;
 use super::confirmation::{confirm_user, record_sign_in, revoke_refused_user};
 use super::directory::{DirectoryStatus, directory_status};
-use super::provisioned::{ProvisionedAccount, sync_mapped_groups};
+use super::provisioned::ProvisionedAccount;
 use super::second_factor::{self, FirstFactorResult};
 use super::session::{Session, amr};
 use crate::config::Upstream;
@@ -172,7 +172,7 @@ pub(super) fn sign_in(
     // must still be checked there.
     let status = if via_directory { DirectoryStatus::Unmanaged } else { directory_status(on, &user) };
     changes.extend(match status {
-        DirectoryStatus::Unmanaged => identity.sync_changes(on.state, upstream, &user, Some(sub)),
+        DirectoryStatus::Unmanaged => identity.sync_changes(on.state, upstream, &user, sub),
         DirectoryStatus::Active(groups) => groups,
         DirectoryStatus::Inactive => return Err(UpstreamFault::Gone.into()),
         DirectoryStatus::NeedsQuery(work) => return Err(EarlyExit::Work(work)),
@@ -327,15 +327,8 @@ impl ExternalIdentity {
     }
 
     /// The changes that bring a user's groups and profile up to date with this account.
-    pub(crate) fn sync_changes(
-        &self,
-        state: &View,
-        upstream: &Upstream,
-        user: &str,
-        sub: Option<Sub>,
-    ) -> Vec<Change> {
+    pub(crate) fn sync_changes(&self, state: &View, upstream: &Upstream, user: &str, sub: Sub) -> Vec<Change> {
         let mut changes = self.membership_changes(state, upstream, user, sub);
-        sync_mapped_groups(state, user, &mut changes);
         if state.scim_source_of(Namespace::Users, user).is_none() {
             changes.extend(self.update_profile(state, upstream, user));
         }
@@ -354,8 +347,7 @@ impl ExternalIdentity {
         }
 
         let without_groups = ExternalIdentity { claims: Map::new(), ..self.clone() };
-        let mut changes = without_groups.membership_changes(state, upstream, &owner.user, Some(owner.sub));
-        sync_mapped_groups(state, &owner.user, &mut changes);
+        let mut changes = without_groups.membership_changes(state, upstream, &owner.user, owner.sub);
         changes.extend(revoke_refused_user(on, account, owner));
         changes
     }

@@ -154,7 +154,7 @@ impl ClaimSelector<'_> {
             .own_claims(user)
             .filter(|custom| custom.group.is_some_and(|group| self.passes_group_filter(client, group)));
         let custom = custom.filter_map(|custom| custom.values.get(GROUPS)).flatten().cloned();
-        let names = self.view.groups_of(user).filter(|group| self.passes_group_filter(client, group));
+        let names = self.view.effective_groups(user).filter(|group| self.passes_group_filter(client, group));
         let names = names.map(|group| self.view.name_for_app(Some(client), Namespace::Groups, group).to_owned());
         names.chain(custom).collect_tree()
     }

@@ -318,7 +318,7 @@ impl<'a> ClaimMapper<'a> {
             let name = self.view.name_for_app(Some(self.app), Namespace::Groups, key);
             show(key, name, self.view.get(key).map(Attributes::for_group).unwrap_or_default())
         };
-        self.view.groups_of(user).filter_map(of_user).collect_tree()
+        self.view.effective_groups(user).filter_map(of_user).collect_tree()
     }
 }
 
@@ -343,8 +343,9 @@ fn scopes_with_mappings<'a>(view: &'a View, app: &'a Client, granted: &'a str) -
 /// The attributes of a user, of their direct groups, and of their inherited groups with the deepest first.
 fn attributes_by_precedence<'a>(view: &'a View, user: &'a str) -> Vec<Attributes<'a>> {
     let own = view.user(user).map(|user| Attributes::of_user(user.profile)).unwrap_or_default();
-    let mut groups =
-        Vec::from_iter(view.groups_of(user).filter_map(|key| Some((key, Attributes::for_group(view.get(key)?)))));
+    let mut groups = Vec::from_iter(
+        view.effective_groups(user).filter_map(|key| Some((key, Attributes::for_group(view.get(key)?)))),
+    );
     groups.sort_by_cached_key(|(key, group)| {
         let path = group_path(key, *group);
         // `None` sorts first, so direct groups precede inherited ones.

@@ -119,7 +119,11 @@ impl Question for SignOut {
             }
             // Any site can link to this endpoint, so a request without this session's ID token needs confirmation.
             (Some(session), _) => LogoutOutcome::Ask(session),
-            (None, hint) => LogoutOutcome::AtOnce(None, hint.and_then(|hint| hint.redirect)),
+            (None, hint) => {
+                // Other nodes may still accept the cookie.
+                let expired = self.cookie.as_ref().and_then(|cookie| session::expired_session(on, cookie));
+                LogoutOutcome::AtOnce(expired, hint.and_then(|hint| hint.redirect))
+            }
         };
         match lookup {
             Some(lookup) => Outcome::Missing(lookup, answer),

@@ -219,7 +219,7 @@ impl TargetScope {
         let display_name = text_or(&profile.name, name);
         // AWS Identity Center requires both parts of the name.
         let (given, family) = display_name.rsplit_once(' ').unwrap_or((&display_name, &display_name));
-        let groups = Vec::from_iter(view.groups_of(user).filter_map(|key| self.groups.get(key)));
+        let groups = Vec::from_iter(view.effective_groups(user).filter_map(|key| self.groups.get(key)));
         Some(DesiredAccount {
             external_id: subject_for_app(view, app, user, sub),
             user_name: match self.target.user_name {

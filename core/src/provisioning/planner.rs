@@ -31,9 +31,9 @@ use crate::delivery::{Backoff, Freshness};
 use crate::request::Change;
 use crate::state::provisioning::ledger_id;
 use crate::state::{
-    Alias, AppDenial, CellId, CollectionValue, Credential, FormerSubjects, Membership, Namespace, OffboardingRecord,
-    OpenRemoval, Profile, ProvisionedUser, ProvisioningTarget, Sub, SubjectOwner, UnmanagedAccount, UpstreamIdentity,
-    View, status,
+    Alias, AppDenial, CellId, CollectionValue, Credential, Exposure, FormerSubjects, Membership, Namespace,
+    OffboardingRecord, OpenRemoval, Profile, ProvisionedUser, ProvisioningTarget, ScimRecord, Sub, SubjectOwner,
+    UnmanagedAccount, UpstreamIdentity, View, status,
 };
 use crate::time::{Now, Tick, Wall};
 
@@ -122,6 +122,17 @@ impl Queue {
     }
 }
 
+fn suspended_users(view: &View) -> BTreeSet<Arc<str>> {
+    BTreeSet::from_iter(view.users_with_conflicts("").cloned())
+}
+
+/// Each mapping's section, ID and group.
+fn group_mappings(view: &View) -> BTreeSet<(String, u64, String)> {
+    BTreeSet::from_iter(view.sections().flat_map(|(name, section)| {
+        section.group_mappings.iter().map(move |mapping| (name.to_string(), mapping.id, mapping.group.clone()))
+    }))
+}
+
 /// One node's queues for a target. They are derived from the replicated state, and are not stored.
 #[derive(Debug)]
 pub struct Planner {
@@ -136,6 +147,10 @@ pub struct Planner {
     queues: [Queue; Lane::ALL.len()],
     /// The users whom a denial or the directory excludes. A removed record of either kind does not name its user.
     excluded: BTreeSet<Arc<str>>,
+    /// The users whom a conflict suspends, which follows from other users' cells.
+    suspended: BTreeSet<Arc<str>>,
+    /// The sources' and providers' group mappings, on which memberships depend.
+    mappings: BTreeSet<(String, u64, String)>,
     pub(super) guard: RemovalGuard,
     /// Whether this planner only serves a status, so that it needs no `owners` and has no backoffs.
     is_observer: bool,
@@ -157,6 +172,8 @@ impl Planner {
             sharing_email: BTreeSet::new(),
             queues: Default::default(),
             excluded: BTreeSet::new(),
+            suspended: suspended_users(view),
+            mappings: group_mappings(view),
             guard: RemovalGuard::default(),
             is_observer: false,
             owners: BTreeMap::new(),
@@ -195,12 +212,29 @@ impl Planner {
             }
             None => self.rescan(),
         }
+        if *vector != self.version {
+            self.note_indirect_changes(view);
+        }
         for key in self.scope.groups.keys().chain(scope.groups.keys()) {
             let pending = scope.groups.get(key).filter(|group| group.pending_action().is_some());
             let goal = pending.map(|group| digest(&[&group.name]));
             self.queues[Lane::Groups as usize].set_goal(&key.as_str().into(), goal, now);
         }
         (self.scope, self.version) = (scope, vector.clone());
+    }
+
+    /// Notes the users whose access may have changed without a write to their own cells.
+    fn note_indirect_changes(&mut self, view: &View) {
+        let suspended = suspended_users(view);
+        let users = self.suspended.symmetric_difference(&suspended);
+        self.changed_cells.extend(users.map(|user| CellId::of::<Sub>(user.clone())));
+        self.suspended = suspended;
+
+        let mappings = group_mappings(view);
+        let changed = self.mappings.symmetric_difference(&mappings);
+        let groups = Vec::from_iter(changed.map(|(.., group)| view.group_key(group)));
+        self.changed_cells.extend(view.memberships_in(&groups).map(CellId::of::<Membership>));
+        self.mappings = mappings;
     }
 
     /// Examines all users during the next update.
@@ -268,6 +302,7 @@ impl Planner {
             Membership::COLLECTION => {
                 Membership::parse(id).into_iter().for_each(|(user, _)| self.note_user(view, user))
             }
+            Exposure::COLLECTION => self.note_user(view, Exposure::user_from_id(id)),
             // A contested subject disables all of its owners.
             SubjectOwner::COLLECTION => {
                 let siblings = view.cells.get(cell).into_iter().flat_map(Cell::siblings);
@@ -283,6 +318,17 @@ impl Planner {
             UpstreamIdentity::COLLECTION if id.starts_with(&UpstreamIdentity::revocation_cell_id("")) => {
                 self.dirty.append(&mut self.excluded);
                 view.get::<UpstreamIdentity>(id).into_iter().for_each(|record| self.note_user(view, &record.user));
+            }
+            // A mapped membership depends on the user's account, or on the records of a source.
+            UpstreamIdentity::COLLECTION if !id.contains(char::is_control) => {
+                let siblings = view.cells.get(cell).into_iter().flat_map(Cell::siblings);
+                let links = siblings.filter_map(|sibling| sibling.value.read::<UpstreamIdentity>());
+                links.for_each(|link| self.note_user(view, &link.user));
+            }
+            ScimRecord::COLLECTION => {
+                Namespace::Users.split_id(id).into_iter().for_each(|(user, _)| self.note_user(view, user));
+                let groups = Vec::from_iter(Namespace::Groups.split_id(id).map(|(group, _)| group));
+                self.changed_cells.extend(view.memberships_in(&groups).map(CellId::of::<Membership>));
             }
             Alias::COLLECTION => {
                 let Some((user, name)) = Namespace::Users.split_id(id) else { return };

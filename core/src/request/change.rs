@@ -104,6 +104,7 @@ impl Change {
     pub(crate) fn preview(&self, state: &mut View) {
         let replica = ReplicaId { node: state.identity.node, incarnation: state.identity.incarnation };
         let stamp = Hlc::at(state.read.wall);
+        let merges = self.cell().map(|cell| state.merges_affected_by(cell)).unwrap_or_default();
         match self {
             Change::Put(cell, value) => _ = state.cells.write(replica, cell.clone(), value.clone(), stamp),
             Change::Remove(cell) => _ = state.cells.remove(replica, cell, stamp),
@@ -114,6 +115,12 @@ impl Change {
             state.update_user_name_index(cell);
             state.update_settings_index(cell);
             state.update_merge_index(cell);
+        }
+        for merge in merges {
+            state
+                .merge_renewal(&merge)
+                .into_iter()
+                .for_each(|value| Change::Put(merge.clone(), value).preview(state));
         }
     }
 

@@ -81,6 +81,7 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
         local_sections,
         role_groups,
         issuer_fingerprint,
+        cluster_key_fingerprint,
         unconfirmed,
         signed,
         raw: _,
@@ -100,6 +101,7 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
         role_groups.is_some(),
         !ldap_url.is_empty(),
         issuer_fingerprint.is_some(),
+        cluster_key_fingerprint.is_some(),
     ];
     e.map(9 + optional.into_iter().filter(|is_present| *is_present).count() as u64)?;
     e.u8(0)?.bytes(&node.0)?;
@@ -130,7 +132,8 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
     write_local_sections(e, local_sections)?;
     role_groups.iter().try_for_each(|groups| write_role_groups(e, groups))?;
     write_text(e, 78, ldap_url)?;
-    issuer_fingerprint.iter().try_for_each(|fingerprint| e.u8(79)?.u32(*fingerprint)?.ok())
+    issuer_fingerprint.iter().try_for_each(|fingerprint| e.u8(79)?.u32(*fingerprint)?.ok())?;
+    cluster_key_fingerprint.iter().try_for_each(|fingerprint| e.u8(80)?.u32(*fingerprint)?.ok())
 }
 
 fn write_text(e: &mut VecEncoder<'_>, key: u8, text: &str) -> EncodeResult {
@@ -218,6 +221,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
     let [mut name, mut address, mut link, mut ldap_url] = [(); 4].map(|()| Arc::<str>::from(""));
     let (mut token_keys, mut other_keys, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
     let mut unconfirmed = None;
+    let mut cluster_key_fingerprint = None;
     let mut wrapping_used = Vec::new();
     let (mut local_sections, mut role_groups, mut supersedes, mut issuer_fingerprint) =
         (Vec::new(), None, None, None);
@@ -243,6 +247,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
             73 => role_groups = Some(read_role_groups(d)?),
             78 => ldap_url = read_text(d, MAX_ID_BYTES)?.into(),
             79 => issuer_fingerprint = Some(d.u32()?),
+            80 => cluster_key_fingerprint = Some(d.u32()?),
             _ => return Ok(false),
         }
         Ok(true)
@@ -266,6 +271,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         local_sections: local_sections.into_iter().collect_tree(),
         role_groups,
         issuer_fingerprint,
+        cluster_key_fingerprint,
         unconfirmed,
         signed,
         raw: [].into(),

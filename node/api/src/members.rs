@@ -71,6 +71,14 @@ pub struct Statements {
     pub statements: Vec<String>,
 }
 
+/// The result of a request to replace the cluster key.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct KeyReplacementResult {
+    /// The IDs of the members that the new key has neither admitted nor expelled. The key was replaced only if there
+    /// are none.
+    pub undecided: Vec<String>,
+}
+
 /// An invitation for a new node.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
 pub struct NodeInvitation {

@@ -26,7 +26,7 @@ pub struct NameConflict {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UserMerge {
-    /// The username of the duplicate, which is deleted.
+    /// The username of the duplicate, which is disabled.
     pub duplicate: String,
 }
 

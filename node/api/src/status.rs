@@ -24,8 +24,8 @@ pub struct ClusterStatus {
     /// `policy_recommended`. Up to 20 objects with conflicting edits are listed as `edit_conflict`, and groups whose
     /// names differ only in case as `similar_groups`. `backup_incomplete` means that the scheduled backups cannot
     /// rebuild the cluster, and `ca_key_on_one_node` that only one member has the CA key.
-    /// `duplicate_users`, `user_awaiting_approval`, `users_detached`, `scim_users_unmanaged` and
-    /// `users_file_collision` name users who need a decision.
+    /// `duplicate_users`, `user_awaiting_approval`, `users_detached`, `membership_unreviewed`,
+    /// `scim_users_unmanaged` and `users_file_collision` name users who need a decision.
     /// `provider_admission` names a provider that admits no one, or everyone without confirmation.
     /// `gateway_address` means that requests arrive from the node's gateway, which hides their clients' addresses.
     /// `shared_role_claim` means that a role in one app applies to another.

@@ -73,6 +73,6 @@ pub fn admitted_groups(client: &Client) -> Option<BTreeSet<String>> {
 /// The groups for which an app is set up, if an existing user belongs to none of them.
 pub fn missing_groups(view: &View, user: &str, client_id: &str) -> Option<Vec<String>> {
     let admitted = admitted_groups(view.get::<Client>(client_id)?)?;
-    let is_outsider = view.user(user).is_some() && !view.groups_of(user).any(|group| admitted.contains(group));
+    let is_outsider = view.user(user).is_some() && !view.effective_groups(user).any(|group| admitted.contains(group));
     is_outsider.then(|| Vec::from_iter(admitted))
 }

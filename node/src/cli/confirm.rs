@@ -24,7 +24,7 @@ fn prompt_for_command(noun: &str, verb: &str) -> Option<ConfirmationPrompt> {
         ("saml", "delete") => ("Delete SAML certificate".into(), Some("certificate")),
         ("saml", "mark-compromised") => ("Record the compromise of SAML certificate".into(), Some("certificate")),
         (_, "delete") => (format!("Delete {}", noun.replace('-', " ")), Some("name")),
-        ("user", "merge") => ("Merge and delete user".into(), Some("duplicate")),
+        ("user", "merge") => ("Merge and disable user".into(), Some("duplicate")),
         ("user", "reset-factors") => ("Remove all second factors and passkeys of user".into(), Some("name")),
         ("settings", "remove") => ("Remove the settings section".into(), Some("section")),
         ("token", "revoke") => ("Revoke API token".into(), Some("name")),

@@ -75,6 +75,8 @@ pub static INVARIANTS: &[&Invariant] = &[
     &workload::AUTHORITY,
     &workload::CREDENTIALS,
     &workload::EDITS,
+    &workload::accounts::GRANTS,
+    &workload::accounts::RESTRICTIONS,
     &workload::REQUESTS,
     &workload::RESPONSES,
     &execution::EXPECTATION,

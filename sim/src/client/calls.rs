@@ -54,6 +54,8 @@ pub enum Call {
     RevokeNodeInvitation(String),
     // An operator expels a node, with statements that the cluster key has signed.
     Expel { node: NodeId, said: Vec<Statement> },
+    // An operator replaces the cluster key with this one.
+    ReplaceClusterKey(symbolon_core::crypto::PublicPoint),
     RotateKey,
     // An operator withdraws the signing key with this ID.
     WithdrawKey(String),

@@ -108,6 +108,7 @@ pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Pl
         ));
     }
     steps.extend(membership::generate_join(&mut plan, root.at(NEWCOMERS_RNG_KEY)));
+    steps.extend(membership::generate_key_replacement(&plan, members_rng.at(9)));
     if healing > 0 && members_rng.at(3).permille(500) {
         let leaves_ms = members_rng.at(4).between(FIRST_STEP_MS, FAULT_PHASE_MS);
         steps.push(step(leaves_ms, nodes - 1, Kill { yes: TrueFlag, lasts: None }.into()));

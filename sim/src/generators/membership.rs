@@ -1,4 +1,5 @@
-//! Generates nodes that join by invitation, and the expulsion of the member that invited them.
+//! Generates nodes that join by invitation, the expulsion of the member that invited them, and
+//! replacements of the cluster key.
 
 use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, step, trust_file_loss_steps};
 use crate::plan::action::*;
@@ -10,6 +11,7 @@ const SHARE_PERMILLE: u64 = 160;
 const EXPELLED_PERMILLE: u64 = 450;
 /// The share of these plans in which the first invitation is revoked, shortly before or during its use.
 const REVOKED_PERMILLE: u64 = 200;
+const KEY_REPLACEMENT_PERMILLE: u64 = 100;
 
 /// In some plans whose nodes are all members, turns one node into a newcomer. Returns the steps by which it joins.
 pub(super) fn generate_join(plan: &mut Plan, rng: KeyedRng) -> Vec<Step> {
@@ -42,4 +44,20 @@ pub(super) fn generate_join(plan: &mut Plan, rng: KeyedRng) -> Vec<Step> {
         steps.extend(trust_file_loss_steps(rng.at(7), inviter));
     }
     steps
+}
+
+/// In some plans whose members do not change, the operator replaces the cluster key on most nodes, one after another.
+pub(super) fn generate_key_replacement(plan: &Plan, rng: KeyedRng) -> Vec<Step> {
+    let is_stable = [&plan.heals, &plan.uninvited, &plan.newcomers].iter().all(|nodes| nodes.is_empty());
+    if !is_stable || !rng.permille(KEY_REPLACEMENT_PERMILLE) {
+        return Vec::new();
+    }
+
+    let nodes = plan.nodes.len() as u64;
+    let replace = |node: u64| {
+        let at_ms = rng.at(0).at(node).between(FIRST_STEP_MS, FAULT_PHASE_MS);
+        step(at_ms, node, ReplaceClusterKey { yes: TrueFlag }.into())
+    };
+    let replacements = (0..nodes).filter(|node| rng.at(1).at(*node).permille(800)).map(replace);
+    replacements.chain(trust_file_loss_steps(rng.at(2), nodes)).collect()
 }

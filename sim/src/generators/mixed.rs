@@ -26,6 +26,7 @@ const SUPPLEMENT_RNG_KEY: u64 = 76;
 const CONTINUED_USE_RNG_KEY: u64 = 1243;
 const SHARED_SITES_RNG_KEY: u64 = 112;
 const REPEATED_FORMS_RNG_KEY: u64 = 173;
+const EXTERNAL_ACCOUNTS_RNG_KEY: u64 = 1250;
 /// The population is created at these times. The second attempt completes what a starting cluster refused.
 const SETUP_MS: [u64; 2] = [700, 2_800];
 const FIRST_OPERATION_MS: u64 = 1_300;
@@ -140,6 +141,9 @@ pub fn generate_mixed(seed: u64, is_turmoil: bool) -> Plan {
     if matches!(seed % 40, 14 | 31) {
         steps.extend(shared_site_steps(seed, nodes, &windows));
     }
+    if matches!(seed % 40, 1 | 11 | 24 | 34) {
+        steps.extend(external_account_steps(seed, &plan, &windows));
+    }
     if is_turmoil && seed % 10 == 1 {
         let rng = KeyedRng::new(seed, REPEATED_FORMS_RNG_KEY);
         steps.extend(extra_steps(Operation::for_repeated_forms(), rng, nodes, &windows, &[]).into_iter().take(12));
@@ -192,6 +196,19 @@ pub(super) fn operator_steps(seed: u64, nodes: u64, windows: &[Range<u64>]) -> V
 fn shared_site_steps(seed: u64, nodes: u64, windows: &[Range<u64>]) -> Vec<Step> {
     let callers = ["", "", "", CALLERS[0]];
     extra_steps(Operation::for_shared_sites(), KeyedRng::new(seed, SHARED_SITES_RNG_KEY), nodes, windows, &callers)
+}
+
+/// Steps of [`Operation::for_external_accounts`]. Each list has few, because later changes would hide a lost one.
+fn external_account_steps(seed: u64, plan: &Plan, windows: &[Range<u64>]) -> Vec<Step> {
+    let rng = KeyedRng::new(seed, EXTERNAL_ACCOUNTS_RNG_KEY);
+    let connect = Perform { name: "connect-accounts".into(), ..Perform::default() };
+    let mut steps = vec![step(FIRST_OPERATION_MS + 50, first_running_node(plan), connect.into())];
+
+    for (list, operations) in (0..).zip(Operation::for_external_accounts()) {
+        let all = extra_steps(operations.iter(), rng.at(list), plan.nodes.len() as u64, windows, &[]);
+        steps.extend(all.into_iter().take(rng.at(2).at(list).between(10, 32) as usize));
+    }
+    steps
 }
 
 fn extra_steps(
@@ -252,6 +269,7 @@ pub fn generate_race(seed: u64, is_turmoil: bool) -> Plan {
     }
     steps.extend(supplementary_steps(seed, nodes, &windows, &mix.callers));
     steps.extend(shared_site_steps(seed, nodes, &windows));
+    steps.extend(external_account_steps(seed, &plan, &windows));
     with_steps(plan, steps)
 }
 

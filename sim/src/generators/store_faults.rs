@@ -56,7 +56,10 @@ fn fault_before(cause: &Step, rng: KeyedRng) -> Option<Step> {
         StepAction::LoseDisk(_) => &[CreateTables, MergePins, Commit],
         StepAction::TearDisk(_) => &[SetAside, SetAside, CreateTables, Commit],
         StepAction::Restart(_) => FIRST_START_STEPS,
-        StepAction::Expel(_) | StepAction::InviteNode(_) | StepAction::LoseFile(_) => PEERS_STEPS,
+        StepAction::Expel(_)
+        | StepAction::ReplaceClusterKey(_)
+        | StepAction::InviteNode(_)
+        | StepAction::LoseFile(_) => PEERS_STEPS,
         _ => return None,
     };
 

@@ -71,6 +71,7 @@ pub(crate) fn install_cluster_key<'a>(
         Arc::make_mut(config).cluster_key = Some((key.public(), statements.clone()));
     }
     names.members = Some((members, key));
+    names.next_cluster_key = crypto.ecdsa.signing_key(&[8; 32]);
 }
 
 /// The configuration with which a process begins. The file that names the cluster key may be missing.

@@ -280,7 +280,7 @@ impl Plan {
         self.cluster_key
             || !self.newcomers.is_empty()
             || self.has_expulsion()
-            || self.steps().any(|step| matches!(step.verb, StepAction::Leave(_)))
+            || self.steps().any(|step| matches!(step.verb, StepAction::Leave(_) | StepAction::ReplaceClusterKey(_)))
     }
 
     /// Whether a step expels a node.

@@ -48,6 +48,8 @@ pub struct NameBindings {
     pub newcomers: BTreeMap<String, NodeId>,
     /// The ids of the founding members and the cluster key, if the plan has one.
     pub members: Option<(BTreeMap<String, NodeId>, Arc<dyn SigningKey>)>,
+    /// The key with which `replace-cluster-key` replaces the cluster key.
+    pub next_cluster_key: Option<Arc<dyn SigningKey>>,
 }
 
 /// A token or a code, and the id of the client that got it.

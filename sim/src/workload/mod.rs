@@ -16,6 +16,7 @@ pub(crate) mod credential;
 pub(crate) mod deleted_apps;
 pub(crate) mod deprovisioning;
 pub(crate) mod exchange;
+pub(crate) mod external_accounts;
 mod factor_conflicts;
 pub(crate) mod fields;
 pub(crate) mod integrations;

@@ -10,6 +10,7 @@ use symbolon_core::time::{Now, Tick, Wall};
 
 use super::credential::{Condition, Credential, RevocationScope};
 use super::exchange::{Exchange, ProbeProgress};
+use super::external_accounts::AccountChange;
 use super::fields::Edit;
 use super::integrations::Integrations;
 use super::knowledge::{DeliveryStatus, RequestEffects};
@@ -133,6 +134,8 @@ pub(crate) struct Model {
     /// The events that set each fact, with the value. `None` is an unknown value.
     pub writes: BTreeMap<String, Vec<(usize, Option<bool>)>>,
     pub edits: Vec<Edit>,
+    /// The events that changed users with external accounts.
+    pub account_changes: Vec<(usize, AccountChange)>,
     pub integrations: Integrations,
     pub decoder: Option<FrameDecoder>,
     /// The responses since the last tick.
@@ -513,10 +516,24 @@ impl Model {
         fact: &str,
         at: &'a NodeKnowledge,
     ) -> impl Iterator<Item = (usize, Option<bool>)> + Clone {
-        self.writes.get(fact).into_iter().flatten().copied().filter(|(event, _)| {
-            self.events[*event].status != EventStatus::NoEffect
-                && delivery_status(&at.received, *event) != DeliveryStatus::No
-        })
+        self.writes.get(fact).into_iter().flatten().copied().filter(|(event, _)| self.is_possible(*event, at))
+    }
+
+    /// Whether an event may have taken effect, and the node may have received it.
+    pub(crate) fn is_possible(&self, event: usize, at: &NodeKnowledge) -> bool {
+        self.events[event].status != EventStatus::NoEffect
+            && delivery_status(&at.received, event) != DeliveryStatus::No
+    }
+
+    /// Whether a request was certainly decided with knowledge of another one.
+    pub(crate) fn has_seen(&self, event: usize, other: usize) -> bool {
+        delivery_status(&self.events[event].seen, other) == DeliveryStatus::Yes
+    }
+
+    /// Whether a request may have been decided with knowledge of another one.
+    pub(crate) fn may_have_seen(&self, event: usize, other: usize) -> bool {
+        let RequestEvent { seen, status, .. } = &self.events[event];
+        event != other && (*status != EventStatus::Applied || delivery_status(seen, other) != DeliveryStatus::No)
     }
 
     /// The writes of a fact that the node may have, except those that it has certainly overwritten.

@@ -8,6 +8,7 @@ use symbolon_core::state::CredentialKind;
 use super::client::{Client, OperationError, Outcome};
 use super::credential::{Condition, Credential, RevocationScope};
 use super::exchange::{Exchange, ResponseRules};
+use super::external_accounts::AccountChange;
 use super::fields::{Edit, Field};
 use super::knowledge::DeliveryStatus;
 use super::model::{EventStatus, NodeKnowledge, RevocationExtent};
@@ -20,6 +21,7 @@ pub(crate) struct Request<'a> {
     revocations: Vec<(RevocationScope, RevocationExtent)>,
     writes: Vec<(String, Option<bool>)>,
     edit: Option<(Field, bool)>,
+    account_changes: Vec<AccountChange>,
     /// The revocations are certain only if this is true, because the request may otherwise change nothing.
     is_change: Condition,
     /// If this is true, a refusal shows that the effects apply.
@@ -38,9 +40,9 @@ struct InFlightRequest<'a> {
 impl Client {
     /// Begins a request without a credential.
     pub fn request(&self) -> Request<'_> {
-        let (terms, revocations, writes) = Default::default();
+        let (terms, revocations, writes, account_changes) = Default::default();
         let (is_change, is_replay) = (true.into(), false.into());
-        Request { client: self, rules: terms, revocations, writes, edit: None, is_change, is_replay }
+        Request { client: self, rules: terms, revocations, writes, edit: None, account_changes, is_change, is_replay }
     }
 
     /// Begins a request that must fail if the credential is invalid.
@@ -194,6 +196,11 @@ impl<'a> Request<'a> {
         self.sets(is_edited(field.object), true).sets(field.fact, value)
     }
 
+    pub(crate) fn changes_accounts(mut self, changes: impl IntoIterator<Item = AccountChange>) -> Self {
+        self.account_changes.extend(changes);
+        self
+    }
+
     /// Removes a membership. A node with peers records that even if it does not have the membership.
     pub(crate) fn removes_membership(self, field: Field) -> Self {
         let view = self.client.workload.model().view(self.client.node);
@@ -244,6 +251,7 @@ impl<'a> Request<'a> {
             model.writes.entry(fact.clone()).or_default().push((event, *value));
         }
         model.edits.extend(self.edit.clone().map(|(field, value)| Edit { event, field, value }));
+        model.account_changes.extend(self.account_changes.iter().map(|change| (event, change.clone())));
         InFlightRequest { request: self, event, epoch, at, outcome: None }
     }
 }

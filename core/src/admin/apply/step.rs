@@ -17,7 +17,7 @@ use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, RemoveItem};
 use crate::compact::CollectTree;
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
-use crate::login::provisioned::derive_mapped_changes;
+use crate::login::mapped_changes::derive_mapped_changes;
 use crate::request::{Actor, Change, Context, Refusal};
 use crate::state::{Client, CollectionValue, Membership, ObjectKind, Ownership, SectionName, View, status};
 
@@ -319,7 +319,7 @@ impl Draft<'_> {
             let joins = matches!(change, Change::Put(..));
             if let Some((user, group)) = cell.and_then(|cell| Membership::parse(&cell.id))
                 && self.state.confers_role(group)
-                && self.state.is_member(user, group) != joins
+                && self.on.state.is_member(user, group) != joins
             {
                 self.add_note(if joins { "role_granted" } else { "role_withdrawn" }, user);
                 roles.push(FieldChange { field: Membership::id(user, group), from: json!(!joins), to: json!(joins) });

@@ -76,9 +76,12 @@ fn set_groups(draft: &mut Draft<'_>, listed: &NameSet) -> DraftResult {
     missing.union(&withdrawn).for_each(|group| draft.add_note("membership_removed", group));
     added.iter().for_each(|group| draft.add_note("membership_added", group));
     let result = &(&wanted - &withdrawn) | &added;
-    for group in result.symmetric_difference(&current) {
+    // Removals go first, because one can also end a mapped membership that the files list.
+    for group in current.difference(&result).chain(&result) {
         let (user, belongs) = (draft.key.to_owned(), result.contains(group));
-        draft.decide(&SetMembership { user, group: group.clone(), belongs })?;
+        if !belongs || !draft.state.is_member(&user, group) {
+            draft.decide(&SetMembership { user, group: group.clone(), belongs })?;
+        }
     }
     for group in wanted.difference(&withdrawn) {
         if draft.state.confers_role(group) && draft.state.withholds_role(draft.key, group) {
@@ -131,7 +134,8 @@ pub(super) fn set_disabled(draft: &mut Draft<'_>, disabled: bool) -> DraftResult
     if draft.state.is_denied(status::USERS, draft.key) == disabled {
         return Ok(());
     }
-    if !disabled && !draft.may_lift_restriction(status::USERS, draft.key) {
+    let has_conflict = !draft.state.user_conflicts(draft.key).is_empty();
+    if !disabled && (has_conflict || !draft.may_lift_restriction(status::USERS, draft.key)) {
         draft.add_note("disabled", "");
         return Ok(());
     }

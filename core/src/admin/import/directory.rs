@@ -57,11 +57,10 @@ fn mirrors_directory_group(state: &View, directory: &Upstream, group: &str) -> b
         first_value.is_some_and(|name| is_same_name(name, group))
     };
     let is_from_directory = |user: &str| {
-        let subject = state.credential(user).and_then(Credential::directory_subject);
-        subject.zip(state.get::<Sub>(user)).is_some_and(|(subject, sub)| {
-            let account = UpstreamIdentity::id(directory.account_issuer(), subject);
-            !sources.is_empty() || state.groups_from_account(&account, user, *sub).contains(group)
-        })
+        state.credential(user).is_some_and(Credential::is_in_directory)
+            && state
+                .get::<Sub>(user)
+                .is_some_and(|sub| !sources.is_empty() || state.is_in_directory_namesake(user, *sub, group))
     };
 
     state.group_key(group) == group
@@ -186,7 +185,7 @@ impl ImportPass<'_> {
         let account = UpstreamIdentity::id(directory.account_issuer(), &identity.subject);
         let (name, sub, changes) = identity.create_user(self.on, directory, &account)?;
         self.changes.extend(changes);
-        for change in identity.sync_changes(state, directory, &name, Some(sub)) {
+        for change in identity.sync_changes(state, directory, &name, sub) {
             // An earlier record of the batch may have created the same group.
             let group = change.cell().filter(|cell| cell.collection == Group::COLLECTION);
             if group.is_none_or(|cell| self.new_groups.insert(cell.id.to_string())) {

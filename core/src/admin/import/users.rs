@@ -99,7 +99,7 @@ impl<'a> ImportPass<'a> {
         self.changes.extend(subjects.into_iter().chain(credentials.changes));
         consequences.extend(is_disabled.then_some(Consequence::Disabled));
         for group in self.resolve_user_groups(user, &mut consequences)? {
-            self.changes.push(Change::put(Membership::id(&name, &group), &Membership { sub: Some(sub) })?);
+            self.changes.push(Change::put(Membership::id(&name, &group), &Membership::manual(sub))?);
         }
         for app in &user.denied_apps {
             self.deny_app_access(&name, sub, app)?;

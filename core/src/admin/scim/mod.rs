@@ -2,7 +2,6 @@
 //! through the requests that administrators use.
 
 mod confinement;
-mod copies;
 mod groups;
 mod links;
 mod users;
@@ -12,10 +11,8 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 pub(super) use self::confinement::check_confined;
-pub(crate) use self::copies::merge_next_copies;
-pub(super) use self::copies::move_resource;
 pub use self::links::ApproveScimLink;
-pub(super) use self::users::check_identity_sources;
+pub(super) use self::users::{check_identity_sources, deactivate};
 use super::{DeleteGroup, DeleteUser};
 use crate::compact::CollectTree;
 use crate::mutants::mutate;
@@ -128,11 +125,14 @@ struct Transaction<'a> {
 impl<'a> Transaction<'a> {
     fn begin(on: &'a Context<'a>, source: &str, kind: Namespace) -> Result<Transaction<'a>, Refusal> {
         let source = on.state.scim_source(source).filter(|source| !source.is_paused).ok_or(Refusal::Unavailable)?;
-        Ok(Transaction::new(on, source, kind))
+        Ok(Transaction { on, source, kind, state: View { read: on.now, ..on.state.clone() }, changes: Vec::new() })
     }
 
-    fn new(on: &'a Context<'a>, source: ScimSource, kind: Namespace) -> Transaction<'a> {
-        Transaction { on, source, kind, state: View { read: on.now, ..on.state.clone() }, changes: Vec::new() }
+    /// The keys and records of a resource. There are several if separated nodes created it under different names, and
+    /// each of these twins receives every request.
+    fn open(&self, id: &str) -> StepResult<Vec<(&'a str, &'a ScimRecord)>> {
+        let twins = self.on.state.scim_matches(&self.source.name, self.kind, ScimLookup::Id, id);
+        if twins.is_empty() { Err(not_found(self.on.state, self.kind, id)) } else { Ok(twins) }
     }
 
     fn write(&mut self, changes: Vec<Change>) {
@@ -208,8 +208,8 @@ impl<'a> Transaction<'a> {
         }
     }
 
-    /// Stores a record, applies the rest of the request, and returns the resulting resource.
-    fn finish(mut self, key: &str, [old, new]: [&ScimRecord; 2], input: &ScimInput) -> DecisionResult<ScimResource> {
+    /// Stores a record, and applies the rest of the request.
+    fn store(&mut self, key: &str, [old, new]: [&ScimRecord; 2], input: &ScimInput) -> StepResult {
         if old != new {
             let (id, entries) = (new.cell_id(self.kind, key), new.index_ids(self.kind, key));
             let (record, previous) = match old.id.is_empty() {
@@ -225,7 +225,12 @@ impl<'a> Transaction<'a> {
             (Namespace::Users, None) => {}
             (Namespace::Groups, _) => self.edit_members(key, &input.members)?,
         }
-        Ok((read(&self.state, &new.source, self.kind, &new.id)?, self.changes))
+        Ok(())
+    }
+
+    /// Returns the resulting resource, with the changes.
+    fn finish(self, id: &str) -> DecisionResult<ScimResource> {
+        Ok((read(&self.state, &self.source.name, self.kind, id)?, self.changes))
     }
 }
 
@@ -272,11 +277,8 @@ pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<C
         }
         let (source, id) = (record.source.as_str(), record.id.as_str());
         let mut marks = record.index_ids(kind, key);
-        let granted = state.scim_marks(ScimFact::Granted, source, id).into_iter();
-        marks.extend(granted.map(|group| ScimFact::Granted.id(source, id, group)));
         if kind == Namespace::Users {
             marks.insert(ScimMark::disabling_id(key));
-            marks.extend(state.scim_disabled_mark(key).filter(|mark| state.has_scim_mark(mark)));
             // A sign-in would otherwise create a new user, whom the source could not deactivate.
             changes.extend(deletion_mark(record).map(Change::scim_mark));
             changes.push(Change::scim_mark(name_mark(record, key)));
@@ -286,6 +288,25 @@ pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<C
         changes.push(Change::scim_mark(ScimFact::Retired.id(source, id, "")));
     }
     changes
+}
+
+/// The changes that give a duplicate's resource to a user, unless that user is its twin and has it already.
+pub(super) fn move_resource(state: &View, duplicate: &str, user: &str) -> Result<Vec<Change>, Refusal> {
+    let kind = Namespace::Users;
+    let record = state.scim_record(kind, duplicate).ok_or_else(|| Refusal::not_found("user", duplicate))?;
+    let mut changes = Vec::new();
+
+    if state.scim_record(kind, user).is_none_or(|own| own.id != record.id) {
+        // A removed source may have managed the user.
+        changes.extend(forget_resource(state, kind, user));
+        let moved = ScimRecord { sub: state.get::<Sub>(user).copied(), ..record.clone() };
+        changes.push(Change::put(moved.cell_id(kind, user), &moved)?);
+        changes.extend(moved.index_ids(kind, user).into_iter().map(Change::scim_mark));
+    }
+
+    changes.push(Change::remove::<ScimRecord>(&record.cell_id(kind, duplicate)));
+    changes.extend(record.index_ids(kind, duplicate).iter().map(|id| Change::remove::<ScimMark>(id)));
+    Ok(changes)
 }
 
 /// The changes that end the alarms about a user whom a source could not deactivate.
@@ -341,7 +362,8 @@ impl Decision for CreateScimResource {
         };
         // A user whom an administrator has disabled is provisioned all the same, and reported as inactive.
         input.active = (!transaction.state.is_disabled_locally(&key)).then_some(input.active != Some(false));
-        transaction.finish(&key, [&absent, &record], &input)
+        transaction.store(&key, [&absent, &record], &input)?;
+        transaction.finish(&record.id)
     }
 }
 
@@ -361,15 +383,19 @@ impl Decision for UpdateScimResource {
 
     fn evaluate(&self, on: &Context<'_>) -> DecisionResult<ScimResource> {
         let mut transaction = Transaction::begin(on, &self.source, self.kind)?;
-        let (key, old) = transaction.open(&self.id)?;
+        let twins = transaction.open(&self.id)?;
         let input = (self.edit)(&transaction.state, &read(&transaction.state, &self.source, self.kind, &self.id)?)?;
-        let new = old.with_attributes(&input.attributes)?;
-        transaction.check_unique(old, &new)?;
-        match self.kind {
-            Namespace::Users => transaction.update_user(key, old, &new)?,
-            Namespace::Groups => transaction.rename_group(key, old, &new)?,
+
+        for (key, old) in twins {
+            let new = old.with_attributes(&input.attributes)?;
+            transaction.check_unique(old, &new)?;
+            match self.kind {
+                Namespace::Users => transaction.update_user(key, old, &new)?,
+                Namespace::Groups => transaction.rename_group(key, old, &new)?,
+            }
+            transaction.store(key, [old, &new], &input)?;
         }
-        transaction.finish(key, [old, &new], &input)
+        transaction.finish(&self.id)
     }
 }
 
@@ -389,14 +415,15 @@ impl Decision for DeleteScimResource {
 
     fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let mut transaction = Transaction::begin(on, &self.source, self.kind)?;
-        let (key, record) = transaction.open(&self.id)?;
-        transaction.write(transaction.deletion(key)?);
-        if self.kind == Namespace::Users {
-            // Deleting a user and creating them again must not undo an administrator's disabling or offboarding.
-            let blocked = ScimFact::Blocked.id(&self.source, &record.identity(self.kind), "");
-            let is_restricted = on.state.is_disabled_locally(key) || on.state.offboarding_schedule(key).is_some();
-            transaction.write(Vec::from_iter(is_restricted.then(|| Change::scim_mark(blocked))));
-            transaction.set_unprovisioned_active(record, false)?;
+        for (key, record) in transaction.open(&self.id)? {
+            transaction.write(transaction.deletion(key)?);
+            if self.kind == Namespace::Users {
+                // Deleting a user and creating them again must not undo an administrator's disabling or offboarding.
+                let blocked = ScimFact::Blocked.id(&self.source, &record.identity(self.kind), "");
+                let is_restricted = on.state.is_disabled_locally(key) || on.state.offboarding_schedule(key).is_some();
+                transaction.write(Vec::from_iter(is_restricted.then(|| Change::scim_mark(blocked))));
+                transaction.set_unprovisioned_active(record, false)?;
+            }
         }
         Ok(((), transaction.changes))
     }

@@ -7,7 +7,7 @@ use crate::admin::users::{new_user_changes, patch_profile};
 use crate::admin::{EditUser, RenameUser, SetDisabled};
 use crate::compact::CollectTree;
 use crate::fault::{Invalid, Message};
-use crate::request::{Change, Refusal};
+use crate::request::{Change, Context, Refusal};
 use crate::state::name::{is_same_name, normalize_name};
 use crate::state::text::{MAX_NAME_BYTES, MAX_URI_BYTES};
 use crate::state::{
@@ -169,23 +169,32 @@ impl Transaction<'_> {
         if is_adoptable && !self.state.is_disabled_locally(&user) { self.set_status(&user, active) } else { Ok(()) }
     }
 
-    pub(super) fn set_status(&mut self, key: &str, active: bool) -> StepResult {
-        // With peers, a repeated deactivation is written again, because one of them may just have enabled the user.
-        if !active && self.state.pinned.is_empty() && self.state.is_disabled_by_scim(key) {
-            return Ok(());
-        }
-        let mut changes = self.changes_of(&SetDisabled { name: key.to_owned(), disabled: !active })?;
-        let is_status = |change: &Change| change.cell().is_some_and(|cell| cell.collection == status::USERS);
-        // A denial that replaces an administrator's gets no mark, so that the source still cannot lift it.
-        if !active
-            && !self.state.is_disabled_locally(key)
-            && let Some(position) = changes.iter().position(is_status)
-        {
-            changes.insert(position + 1, Change::scim_mark(ScimMark::disabling_id(key)));
-        }
+    fn set_status(&mut self, key: &str, active: bool) -> StepResult {
+        let on = Context { state: &self.state, ..*self.on };
+        let changes = match active {
+            true => SetDisabled { name: key.to_owned(), disabled: false }.status_changes(&on)?,
+            false => deactivate(&on, key)?,
+        };
         self.write(changes);
         Ok(())
     }
+}
+
+/// The changes that disable a user in a way that their source may undo.
+pub(in crate::admin) fn deactivate(on: &Context<'_>, key: &str) -> Result<Vec<Change>, Refusal> {
+    // With peers, a repeated deactivation is written again, because one of them may just have enabled the user.
+    if on.state.pinned.is_empty() && on.state.is_disabled_by_scim(key) {
+        return Ok(Vec::new());
+    }
+    let mut changes = SetDisabled { name: key.to_owned(), disabled: true }.status_changes(on)?;
+    let is_status = |change: &Change| change.cell().is_some_and(|cell| cell.collection == status::USERS);
+    // A denial that replaces an administrator's gets no mark, so that the source still cannot lift it.
+    if !on.state.is_disabled_locally(key)
+        && let Some(position) = changes.iter().position(is_status)
+    {
+        changes.insert(position + 1, Change::scim_mark(ScimMark::disabling_id(key)));
+    }
+    Ok(changes)
 }
 
 /// Refuses to make an app identify users by an attribute that sources set, because a source could then give any user

@@ -165,10 +165,10 @@ impl FilterCondition {
                 .iter()
                 .any(|value| matches_substrings(&normalize_name(&value), first, middle, last)),
             FilterCondition::MemberOf(group) => {
-                matches!(entry, Entry::User(user) if tree.view.is_member(&user.key, group))
+                matches!(entry, Entry::User(user) if tree.view.is_effective_member(&user.key, group))
             }
             FilterCondition::HasMember(user) => {
-                matches!(entry, Entry::Group(group) if tree.view.is_member(user, &group.key))
+                matches!(entry, Entry::Group(group) if tree.view.is_effective_member(user, &group.key))
             }
             FilterCondition::HasDn(position) => entry.position().as_ref() == Some(position),
             FilterCondition::InDn(attribute, wanted) => entry.dn(tree).split(',').any(|component| {

@@ -201,7 +201,7 @@ impl UserEntry<'_> {
                 profile.verified_address().filter(|address| !view.is_other_users_email(address, &self.key)),
             ),
             Attribute::MemberOf => {
-                let groups = view.groups_of(&self.key).filter_map(|key| tree.group_name(key));
+                let groups = view.effective_groups(&self.key).filter_map(|key| tree.group_name(key));
                 groups.map(|name| tree.names.group(&name)).collect()
             }
             Attribute::EntryUuid => vec![self.sub.to_string()],

@@ -188,7 +188,7 @@ impl<'a> Search<'a> {
                 return self.evaluate_candidate(Entry::Group(GroupEntry { members: Some(members.into()), ..group }));
             };
             // The index may still list former members.
-            if tree.view.is_member(&key, &group.key) {
+            if tree.view.is_effective_member(&key, &group.key) {
                 members.extend(tree.visible_user(key).map(|user| user.name));
             }
             self.group_in_progress = Some((group, keys, members));
@@ -295,7 +295,7 @@ fn candidate_keys<'a>(
 
 /// The keys that follow `after` of a user's groups, in order.
 fn user_group_keys(view: &View, user: &str, after: &str) -> KeyIter<'static> {
-    let groups = view.groups_of(user).filter(|group| *group > after);
+    let groups = view.effective_groups(user).filter(|group| *group > after);
     Box::new(groups.map(Arc::from).collect::<Vec<_>>().into_iter())
 }
 

@@ -171,7 +171,7 @@ impl<'a> Tree<'a> {
     /// The group with this key, if it is visible. Its members are not read yet. Users see their own groups, because
     /// apps such as Gitea search for them after binding as the user.
     pub(super) fn visible_group(&self, key: Arc<str>) -> Option<GroupEntry<'a>> {
-        if self.bound_user_key().is_some_and(|user| !self.view.is_member(user, &key)) {
+        if self.bound_user_key().is_some_and(|user| !self.view.is_effective_member(user, &key)) {
             return None;
         }
         let (group, name) = (self.view.get::<Group>(&key)?, self.group_name(&key)?);

@@ -348,7 +348,7 @@ impl<'a> StoredAccount<'a> {
             !self.state.is_member(name, group) && !self.state.overridden_mapped_groups(name).contains(group)
         };
         identity.initial_groups(self.state, self.directory).iter().any(joins)
-            || !identity.membership_changes(self.state, self.directory, name, Some(self.sub)).is_empty()
+            || !identity.membership_changes(self.state, self.directory, name, self.sub).is_empty()
     }
 
     /// The changes that remove the user from all groups that the directory controls.
@@ -357,7 +357,7 @@ impl<'a> StoredAccount<'a> {
             self.state,
             self.directory,
             &self.user.name,
-            Some(self.sub),
+            self.sub,
         )
     }
 

@@ -30,9 +30,13 @@ impl ExternalIdentity {
         if state.has_deleted_owner(account) {
             return true;
         }
-        // Only a user who exists could have unlinked the account.
-        if state.last_upstream_identity(account).is_some() && !is_directory(state, upstream) {
-            return false;
+        // The account was unlinked from a user who exists. A merge may have replaced it, or passed its first user's
+        // restrictions on.
+        if let Some(last) = state.last_upstream_identity(account).filter(|_| !is_directory(state, upstream)) {
+            let first = state.get::<UpstreamIdentity>(&UpstreamIdentity::profile_source_cell_id(account));
+            let was_merged =
+                |owner: &UpstreamIdentity| state.merges_of_duplicate(&owner.user, owner.sub).next().is_some();
+            return was_merged(last) || first.is_some_and(was_merged);
         }
 
         let is_free = |name: &String| state.claim_name(Namespace::Users, name, NameClaimant::Provider(None)).is_ok();

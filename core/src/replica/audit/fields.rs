@@ -13,7 +13,7 @@ use crate::state::{
     McpServerMark, Membership, Namespace, ObjectKind, OffboardingRecord, OffboardingSchedule, Ownership, Passkey,
     PasskeyHandle, Profile, RecoveryCodes, RevocationMark, RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope,
     SectionName, SentInvitation, SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner,
-    SubjectSalt, TotpKey, UpstreamIdentity, UserInvitation, UsersFileMarker, Value, View, status,
+    SubjectSalt, TotpKey, UpstreamIdentity, UserInvitation, UserMerge, UsersFileMarker, Value, View, status,
 };
 
 /// The fields for the current name of a user and of a group.
@@ -38,6 +38,7 @@ const INTERNAL_COLLECTIONS: &[Collection] = &[
     InvitationUse::COLLECTION,
     McpServerMark::COLLECTION,
     OffboardingRecord::COLLECTION,
+    UserMerge::COLLECTION,
     UsersFileMarker::COLLECTION,
     PasskeyHandle::COLLECTION,
     ScimMark::COLLECTION,
@@ -148,7 +149,7 @@ fn user_fields(view: &View, cell: &CellId, value: &Value) -> Option<AuditFields>
         Authenticator::COLLECTION => user.with_secret("authenticator", value.raw()),
         RecoveryCodes::COLLECTION => user.with_secret("recovery_codes", value.raw()),
         // A write that was concurrent with a user's deletion leaves a value that does not apply to a new user.
-        Membership::COLLECTION if view.of_user::<Membership>(name, &cell.id).is_none() => user,
+        Membership::COLLECTION if !view.has_membership(name, second_part?) => user,
         Consent::COLLECTION if view.of_user::<Consent>(name, &cell.id).is_none() => user,
         EmailChange::COLLECTION if view.of_user::<EmailChange>(name, &cell.id).is_none() => user,
         Membership::COLLECTION => user.with_public("group", json!(second_part)),

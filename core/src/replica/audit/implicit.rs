@@ -61,8 +61,12 @@ impl UserSync {
                 && let Some((member, group)) = Membership::parse(&cell.id)
             {
                 user = Some(member.to_owned());
-                let groups = if matches!(change, Change::Put(..)) { &mut added } else { &mut removed };
-                groups.push(group);
+                // Other changes only update the grants of a membership.
+                match (matches!(change, Change::Put(..)), before.is_member(member, group)) {
+                    (true, false) => added.push(group),
+                    (false, true) => removed.push(group),
+                    _ => {}
+                }
             }
         }
         let lists = [("groups_added", added), ("groups_removed", removed)].into_iter();

@@ -81,7 +81,10 @@ impl Replica {
         if !roster.is_member(self.journal.durable().identity.node) || !self.is_expelled(node) {
             return Vec::new();
         }
-        let arrivals = roster.cluster_key_statements().filter_map(|(_, statement)| {
+        // The node may have missed a replacement of the cluster key.
+        let evidence = self.journal.durable().replacement_evidence();
+        let earlier = evidence.iter().filter(|statement| Some(&statement.author) != roster.key());
+        let arrivals = earlier.chain(roster.cluster_key_statements().map(|(_, it)| it)).filter_map(|statement| {
             let (id, value) = statement.entry();
             Some(WireEntry { kind: id.kind, id: id.id, expiry: entries.expiry(&id)?, value })
         });

@@ -10,7 +10,10 @@ use crate::config::{Config, INVITATION_TTL};
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint};
 use crate::replica::{Fact, Replica, Table};
-use crate::state::{EntryId, EntryKind, PinnedPeer, Roster, Statement, StatementKind};
+use crate::state::{
+    EntryId, EntryKind, PinnedPeer, Roster, Statement, StatementKind, find_replacement, is_expelled_by_successor,
+    successor_keys,
+};
 use crate::time::Wall;
 use crate::wire::row;
 
@@ -50,7 +53,7 @@ pub enum ClusterKeyError {
     Alone,
 }
 
-/// The cluster key of a node. It is the given one, or, if that was lost, the one that signed the `statements` on the node's own disk: only
+/// The cluster key of a node. It is the given one, or, if that was lost or replaced, the one that signed the `statements` on the node's own disk: only
 /// the cluster key's own statements verify with their author as the cluster key. `None` if the node never had one.
 ///
 /// # Errors
@@ -65,7 +68,8 @@ pub(crate) fn resolve_cluster_key(
         statements.iter().filter_map(|bytes| Statement::from_bytes(bytes)).collect()
     };
     let stored = read(statements);
-    if let Some((key, statement)) = configured {
+    let current = configured.filter(|(key, _)| find_replacement(key, own, &stored, crypto).is_none());
+    if let Some((key, statement)) = current {
         let is_known = stored.is_empty() || stored.iter().any(|one| one.author == *key && one.is_signed(crypto, key));
         return match is_known || Roster::from_statements(*key, &read(statement), crypto).is_member(own) {
             true => Ok(Some(*key)),
@@ -74,6 +78,8 @@ pub(crate) fn resolve_cluster_key(
     }
     let signed = stored.iter().filter(|one| one.is_signed(crypto, &one.author)).map(|one| one.author);
     let mut keys: BTreeSet<PublicPoint> = signed.collect_tree();
+    // A restore merges the statements of the backup with those on the disk.
+    keys.retain(|key| find_replacement(key, own, &stored, crypto).is_none());
     match (keys.pop_first(), keys.is_empty()) {
         (Some(key), true) => Ok(Some(key)),
         (Some(_), false) => Err(ClusterKeyError::Several),
@@ -82,7 +88,7 @@ pub(crate) fn resolve_cluster_key(
     }
 }
 
-/// The configuration, completed with the cluster key from disk if it names none.
+/// The configuration, with the cluster key from disk if it names none, or a replaced one.
 pub(in crate::replica) fn with_cluster_key(
     mut config: Arc<Config>,
     statements: &[Vec<u8>],
@@ -90,17 +96,17 @@ pub(in crate::replica) fn with_cluster_key(
     crypto: &Crypto,
 ) -> Result<Arc<Config>, ClusterKeyError> {
     let key = resolve_cluster_key(config.cluster_key.as_ref(), statements, own, crypto)?;
-    if let Some(key) = key.filter(|_| config.cluster_key.is_none()) {
+    if let Some(key) = key.filter(|key| config.cluster_key.as_ref().is_none_or(|(configured, _)| configured != key)) {
         Arc::make_mut(&mut config).cluster_key = Some((key, Vec::new()));
     }
     Ok(config)
 }
 
 impl Replica {
-    /// Builds the roster from the state on disk. A known cluster key is kept even if a new configuration has none.
+    /// Builds the roster from the state on disk. A known cluster key is kept whatever a new configuration names.
     pub(in crate::replica) fn init_roster(&mut self) {
         let configured = self.journal.head().config.cluster_key.as_ref().map(|(key, _)| *key);
-        let key = configured.or(self.journal.head().roster.key().copied());
+        let key = self.journal.head().roster.key().copied().or(configured);
         let roster = Arc::new(self.read_roster(&Roster::new(key)));
         self.journal.init_roster(roster);
     }
@@ -108,7 +114,9 @@ impl Replica {
     fn read_roster(&self, before: &Roster) -> Roster {
         let entries = self.journal.head().entries.range(statement_id_range());
         let stored = entries.filter_map(|(id, _)| Some((id, self.journal.head().entries.get(id)?)));
-        before.read(stored, &self.crypto)
+        let mut roster = before.read(stored, &self.crypto);
+        roster.is_disowned = is_expelled_by_successor(&roster, self.keys.node(), self.journal.head(), &self.crypto);
+        roster
     }
 
     /// Adds the statements of the configuration, and those that were stored with the identity, to the state.
@@ -204,10 +212,34 @@ impl Replica {
         }
     }
 
+    /// Returns the roster of the last key in this node's chain of replacements, or `None` if it has not replaced the
+    /// key of `current`.
+    fn follow_key_replacements(&mut self, current: &Roster) -> Option<Roster> {
+        let own = self.keys.node();
+        let statements: Vec<Statement> = self.journal.head().stored_statements().collect();
+
+        let chain = successor_keys(current.key()?, own, &statements, &self.crypto);
+        let (key, _) = chain.last()?;
+
+        // A restored node receives the statements in any order, and would drop its peers if it followed too early.
+        let roster = self.read_roster(&Roster::new(Some(*key)));
+        if !roster.is_member(own) && !roster.is_removed(own) {
+            return None;
+        }
+
+        // These rows never expire, so an old cluster file cannot bring a replaced key back.
+        for (_, replacement) in chain {
+            let value = row::encode_statement(&replacement.to_bytes());
+            self.journal.put_row(Table::Pinned, row::statement_key(replacement.entry().0.id), Some(value));
+        }
+        self.journal.rewrite_record(0);
+        Some(roster)
+    }
+
     /// Determines the members again after statements changed, and applies the difference.
     pub(in crate::replica) fn refresh_roster(&mut self) {
         let before = self.journal.head().roster.clone();
-        let after = self.read_roster(&before);
+        let after = self.follow_key_replacements(&before).unwrap_or_else(|| self.read_roster(&before));
         let own = self.keys.node();
         let removed = before.members().filter(|node| !after.is_member(*node));
         // Pins outlive the database, so a pinned node can lose its membership without ever having been in `before`.

@@ -47,6 +47,8 @@ impl Replica {
         }
         self.finish_verifying_members();
         self.advance_recovery();
+        self.convert_accounts();
+        self.renew_notices();
         self.check_caught_up();
         self.record_activity();
         self.close_incarnations();

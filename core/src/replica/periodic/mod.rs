@@ -5,5 +5,4 @@ mod offboarding;
 pub(super) mod parts;
 mod policies;
 mod roles;
-mod scim;
 mod site_hosts;

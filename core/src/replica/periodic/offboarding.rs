@@ -32,7 +32,6 @@ impl Replica {
         for (user, schedule) in Vec::from_iter(due.map(|(user, schedule)| (user.to_owned(), schedule.clone()))) {
             self.offboard_user(user, schedule);
         }
-        self.repair_provisioned_users();
     }
 
     fn offboard_user(&mut self, user: String, schedule: OffboardingSchedule) {

@@ -150,6 +150,7 @@ impl Replica {
         self.absence.end(self.clock.now());
         self.recovery.clear_mark();
         self.recovery.stop_waiting();
+        self.convert_accounts();
         self.apply_revocation(Revocation::Database);
         self.hold_provisioning();
         self.withdraw_signing_keys(&RestoredKeys::from_view(self.journal.head()));

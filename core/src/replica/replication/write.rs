@@ -2,7 +2,7 @@
 //! one write.
 
 use super::parts::{BatchOutcome, DeferredEffect};
-use crate::crdt::NodeId;
+use crate::crdt::{Dot, Hlc, NodeId};
 use crate::gossip::Peer;
 use crate::replica::membership::expulsion_notice::ExpelledPeer;
 use crate::replica::{Replica, RowStream, WriteId};
@@ -28,7 +28,27 @@ impl Replica {
     pub(in crate::replica) fn write(&mut self, key: CellId, value: Value) {
         self.clear_inherited_ownership(&key);
         let value = self.journal.head().with_edit_history(&key, value, self.journal.replica_id());
-        self.journal.write(key, value, self.clock.stamp());
+        let stamp = self.clock.stamp();
+        self.write_at(key, value, stamp);
+    }
+
+    /// Writes a cell with this timestamp, and renews the merges of the user whom it restricts.
+    pub(in crate::replica) fn write_at(&mut self, key: CellId, value: Value, stamp: Hlc) -> Dot {
+        let merges = self.journal.head().merges_affected_by(&key);
+        self.journal.write(key, value, stamp);
+
+        let own = self.journal.replica_id();
+        let dot = own.dot(self.journal.head().cells.vector().get(own));
+        self.renew_merges(merges);
+        dot
+    }
+
+    fn renew_merges(&mut self, merges: Vec<CellId>) {
+        for merge in merges {
+            if let Some(value) = self.journal.head().merge_renewal(&merge) {
+                self.journal.write(merge, value, self.clock.stamp());
+            }
+        }
     }
 
     /// Keeps a configuration from owning an object that is about to be created under the name of one that it owned.
@@ -47,7 +67,8 @@ impl Replica {
             self.write(counter, value);
         }
         let (view, stamp) = (self.journal.head(), self.clock.stamp());
-        match view.deletion_marker(key.collection) {
+        let merges = view.merges_affected_by(&key);
+        let is_written = match view.deletion_marker(key.collection) {
             _ if view.value(key.collection, &key.id).is_none() && !view.records_absent_removal(key.collection) => {
                 false
             }
@@ -56,7 +77,9 @@ impl Replica {
                 true
             }
             None => self.journal.remove(key, stamp),
-        }
+        };
+        self.renew_merges(merges);
+        is_written
     }
 
     /// Empties the stored cells whose IDs peers refuse, so that the digests can agree. No object has so long a name.

@@ -9,7 +9,7 @@ use crate::config::{CLAIM_TIMEOUT, MAX_REDEEMED, MAX_VOIDED};
 use crate::delivery::CommitProgress;
 use crate::login::CredentialNotice;
 use crate::login::exposure::{CredentialChannel, prune_accepted_groups};
-use crate::login::provisioned::follow_group_mappings;
+use crate::login::mapped_changes::follow_group_mappings;
 use crate::oauth::record_lost_access;
 use crate::replica::audit::AuditDraft;
 use crate::replica::replication::parts::{ChangeScope, Continuation, DeferredEffect};

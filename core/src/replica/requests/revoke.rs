@@ -29,15 +29,33 @@ impl Replica {
         let previous = self.journal.head().cells.get(&cell).and_then(|cell| cell.op_of(own));
         let earliest = previous.map_or(0, |op| op.hlc.0.saturating_add(1));
         let timestamp = self.clock.stamp().max(Hlc(earliest));
-        self.journal.write(cell.clone(), RevocationMark::value(), timestamp);
+        let dot = self.write_at(cell.clone(), RevocationMark::value(), timestamp);
 
-        let dot = own.dot(self.journal.head().cells.vector().get(own));
         let (entry, value) = RevocationNotice { dot, timestamp }.to_entry(&cell.id);
         self.journal.add_entry(self.clock.wall().after(NOTICE_TTL), entry, value, true);
 
         basis.cells = true;
         basis.entries = true;
         basis.last_revocation = basis.last_revocation.max(timestamp.0);
+    }
+
+    /// Announces the revocations again that wait behind a bulk transfer to a serving peer. A partition or a downtime may
+    /// have outlasted their notices.
+    pub(in crate::replica) fn renew_notices(&mut self) {
+        let view = self.journal.durable().clone();
+        let timeout = view.config.gossip.round_timeout;
+        let receivers = self.gossip.peers.values().filter(|peer| {
+            peer.is_receiving_bulk_transfer(timeout, self.clock.tick()) && view.recovery_mark_of(peer.node).is_none()
+        });
+        let vectors = Vec::from_iter(receivers.filter_map(|peer| peer.vector().cloned()));
+        if vectors.is_empty() {
+            return;
+        }
+
+        let now = self.clock.wall();
+        for (entry, value) in view.notices_due(&vectors, now) {
+            self.journal.add_entry(now.after(NOTICE_TTL), entry, value, true);
+        }
     }
 
     fn withdraw_notices(&mut self, mark: &CellId) {

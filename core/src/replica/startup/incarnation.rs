@@ -136,6 +136,7 @@ impl Replica {
         self.mint_first_wrapping_key();
         self.load_statements();
         self.begin_recovery(restored);
+        self.convert_accounts();
         self.schedule_users_import();
         self.journal.rewrite_record(0);
         self.upkeep.schedule(self.clock.tick());
@@ -171,6 +172,7 @@ impl Replica {
             local_sections: config.local_sections.clone().into_iter().take(MAX_LOCAL_SECTIONS).collect_tree(),
             role_groups: self.journal.head().role_groups_to_announce(),
             issuer_fingerprint: Some(self.journal.head().issuer_fingerprint()),
+            cluster_key_fingerprint: self.journal.head().cluster_key_fingerprint(),
             unconfirmed: self.recovery.recovery_mark(),
             signed: self.clock.wall(),
             raw: [].into(),

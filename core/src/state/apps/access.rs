@@ -197,7 +197,7 @@ impl View {
     /// # Errors
     /// The first reason why the user may not use the app.
     pub fn may_use_after(&self, user: &str, client: &str, is_mfa: bool) -> Result<(), DenialReason> {
-        self.may_use_with_groups(user, client, is_mfa, |group| self.is_member(user, group))
+        self.may_use_with_groups(user, client, is_mfa, |group| self.is_effective_member(user, group))
     }
 
     /// Like [`View::may_use_after`], with the groups that a sign-in would give the user.
@@ -240,7 +240,7 @@ impl View {
     /// Whether an app's groups and denials admit a user, whatever factors they have. `rules` is the result of
     /// [`View::app_rules`], which a listing reads only once.
     pub(crate) fn is_assigned(&self, user: &str, sub: Sub, client: &str, rules: &[Option<&AppRule>]) -> bool {
-        let admits = |rule: &AppRule| rule.unmet_groups(|group| self.is_member(user, group)).is_none();
+        let admits = |rule: &AppRule| rule.unmet_groups(|group| self.is_effective_member(user, group)).is_none();
         rules.iter().all(|rule| rule.is_some_and(admits)) && self.app_denial(sub, client).is_none()
     }
 
@@ -257,7 +257,7 @@ impl View {
     }
 
     fn check_access_rules(&self, user: &str, client: &str, is_mfa: bool) -> Result<(), DenialReason> {
-        self.check_rules_with_groups(user, client, is_mfa, |group| self.is_member(user, group))
+        self.check_rules_with_groups(user, client, is_mfa, |group| self.is_effective_member(user, group))
     }
 
     fn check_rules_with_groups(

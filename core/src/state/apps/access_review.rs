@@ -65,7 +65,7 @@ impl View {
         };
         let (_, profile) = self.peek_enabled_user(user)?;
         let named = self.app_rules(client).into_iter().flatten().flat_map(|rule| rule.groups.iter().flatten());
-        let groups = named.map(String::as_str).filter(|group| self.is_member(user, group)).collect_tree();
+        let groups = named.map(String::as_str).filter(|group| self.is_effective_member(user, group)).collect_tree();
         Some(AppAccess { profile, groups, needs_second_factor })
     }
 

@@ -176,7 +176,7 @@ impl View {
 
         self.get::<Sub>(user) == Some(&sub)
             && !self.is_denied(status::USERS, user)
-            && self.contested_subject(user, sub).is_none()
+            && !self.is_contested(user, sub)
             && !self.has_lost_external_account(user)
             && self.is_assigned(user, sub, app, &rules)
     }

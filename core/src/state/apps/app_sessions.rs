@@ -320,6 +320,8 @@ impl View {
         add(Client::COLLECTION, app);
         add(AppRule::COLLECTION, app);
         add(AppDenial::COLLECTION, &AppDenial::id(sub, app));
+        add(crate::state::Exposure::COLLECTION, &crate::state::Exposure::id(user, sub));
+        self.merge_ids(user).for_each(|id| add(crate::state::UserMerge::COLLECTION, id));
         for id in self.external_revocation_cells(user) {
             add(UpstreamIdentity::COLLECTION, &id);
         }

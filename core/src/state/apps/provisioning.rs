@@ -394,8 +394,8 @@ impl View {
     /// Whether the user of this ledger ID was merged into another.
     pub(crate) fn is_merged_user(&self, id: &str) -> bool {
         ProvisionedUser::parse_id(id).is_some_and(|(user, sub)| {
-            self.get::<Sub>(user) != Some(&sub)
-                && matches!(self.subject_ownership(&sub.to_string()), Some(SubjectOwnership::User(_)))
+            let is_replaced = || matches!(self.subject_ownership(&sub.to_string()), Some(SubjectOwnership::User(_)));
+            if self.get::<Sub>(user) == Some(&sub) { self.is_merged_twin(user, sub) } else { is_replaced() }
         })
     }
 

@@ -47,7 +47,9 @@ impl View {
     /// not members themselves.
     pub(crate) fn is_former_member(&self) -> bool {
         let own = self.identity.node;
-        self.roster.is_removed(own) || (self.roster.key().is_some() && !self.roster.is_member(own))
+        self.roster.is_removed(own)
+            || self.roster.is_disowned
+            || (self.roster.key().is_some() && !self.roster.is_member(own))
     }
 
     /// The entry of the statement by which this node has left the cluster, unless it was also expelled.

@@ -4,6 +4,7 @@
 
 mod availability;
 mod failover;
+mod key_replacement;
 mod key_wait;
 mod mail_queue;
 mod node;
@@ -17,6 +18,7 @@ mod wrapping;
 pub use availability::{Activity, WriteKind};
 pub(crate) use failover::MAX_FAILOVER_NODES;
 pub use failover::{FailoverEvidence, FailoverRecord};
+pub(crate) use key_replacement::{find_replacement, is_expelled_by_successor, successor_keys};
 pub use key_wait::KeyWait;
 pub use mail_queue::MailQueueRecord;
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};

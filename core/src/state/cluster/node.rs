@@ -44,6 +44,8 @@ pub struct NodeRecord {
     pub role_groups: Option<RoleGroups>,
     /// The fingerprint of the node's issuer URL. `None` if an earlier release signed the record.
     pub issuer_fingerprint: Option<u32>,
+    /// The fingerprint of the cluster key that the node trusts. `None` if it had none when it signed the record.
+    pub cluster_key_fingerprint: Option<u32>,
     /// Set while the node's database is unconfirmed.
     pub unconfirmed: Option<RecoveryMark>,
     /// When the node signed this record; 0 if the record has no such time.

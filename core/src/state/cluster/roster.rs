@@ -47,6 +47,9 @@ pub enum StatementKind {
     /// The owner of the key with this id may join once. The author is a member.
     #[n(4)]
     Invites,
+    /// The author now trusts the cluster key with this ID instead. It concerns no other node.
+    #[n(5)]
+    ReplaceKey,
 }
 
 /// A signed statement about a node.
@@ -65,7 +68,7 @@ pub struct Statement {
     #[cbor(with = "minicbor::bytes")]
     pub author: PublicPoint,
     /// The invitation through which the subject joined. For [`StatementKind::Invites`], a hash of the database
-    /// acceptances that the author knew.
+    /// acceptances that the author knew. For [`StatementKind::ReplaceKey`], the ID of the replaced key.
     #[n(3)]
     #[cbor(with = "minicbor::bytes")]
     pub invitation: Option<[u8; 16]>,
@@ -96,6 +99,8 @@ pub struct Roster {
     /// Entries without a valid statement or signature. They are kept, because all nodes must store the same entries,
     /// but are checked only once.
     invalid_entries: BTreeSet<[u8; 16]>,
+    /// Whether a member has replaced the key with one that expelled this node.
+    pub(crate) is_disowned: bool,
 }
 
 /// The nodes that each member vouched for. `None` stands for the cluster key.
@@ -323,6 +328,7 @@ impl Roster {
             departures,
             duplicate_invitees,
             invalid_entries: BTreeSet::new(),
+            is_disowned: false,
         }
     }
 

@@ -60,7 +60,7 @@ impl Exposure {
         format!("{user}{SEPARATOR}{sub}")
     }
 
-    pub(in crate::state) fn user_from_id(id: &str) -> &str {
+    pub(crate) fn user_from_id(id: &str) -> &str {
         id.split_once(SEPARATOR).map_or(id, |(user, _)| user)
     }
 
@@ -150,6 +150,21 @@ impl View {
         let covers =
             |accepted: &String| accepted == group || (accepted == self.admin_group() && group == self.helper_group());
         self.exposure(user).is_some_and(|exposure| exposure.has_credential() && !exposure.accepted.iter().any(covers))
+    }
+
+    /// Whether apps treat a user as a member. They may attach roles of their own to a role group, so it is withheld from
+    /// them too.
+    pub fn is_effective_member(&self, user: &str, group: &str) -> bool {
+        self.is_member(user, group) && !self.withholds_group(user, group)
+    }
+
+    /// The groups of which a user is an [effective member](View::is_effective_member), in order.
+    pub fn effective_groups<'a>(&'a self, user: &'a str) -> impl Iterator<Item = &'a str> + use<'a> {
+        self.groups_of(user).filter(move |group| !self.withholds_group(user, group))
+    }
+
+    fn withholds_group(&self, user: &str, group: &str) -> bool {
+        self.confers_role(group) && self.withholds_role(user, group)
     }
 
     /// Whether the user belongs to a role group, but does not have its role.

@@ -69,6 +69,19 @@ impl View {
         self.pending_notices(mark_id, now).map(withdraw).collect()
     }
 
+    /// The notices for the writes that one of these vectors lacks, except those that will last a while longer.
+    pub(crate) fn notices_due(&self, vectors: &[VersionVector], now: Wall) -> Vec<(EntryId, EntryValue)> {
+        let mut notices = Vec::new();
+        for id in self.ids(RevocationMark::COLLECTION, "") {
+            let writes = self.cell(RevocationMark::COLLECTION, id).into_iter().flat_map(|cell| cell.siblings());
+            let missing = writes.filter(|write| vectors.iter().any(|vector| !vector.knows(write.dot)));
+            notices
+                .extend(missing.map(|write| RevocationNotice { dot: write.dot, timestamp: write.hlc }.to_entry(id)));
+        }
+        notices.retain(|(entry, _)| self.entries.expiry(entry) < Some(now.after(NOTICE_TTL / 2)));
+        notices
+    }
+
     /// The unexpired notices of a mark whose writes this node lacks, each with its entry and its expiry.
     fn pending_notices(
         &self,

@@ -14,8 +14,8 @@ use crate::fault::Invalid;
 use crate::state::apps::site_host::HostIndex;
 use crate::state::store::cell_id::CellName;
 use crate::state::{
-    CellId, Client, Collection, CollectionValue, ExchangeRule, FailoverRecord, Group, Membership, Profile, Scope,
-    StoredSection, Sub, TrustedIssuer, Value, View, status,
+    CellId, Client, Collection, CollectionValue, ConflictIndex, ExchangeRule, FailoverRecord, Group, Membership,
+    Profile, Scope, StoredSection, Sub, TrustedIssuer, Value, View, status,
 };
 use crate::time::Wall;
 
@@ -44,8 +44,8 @@ pub struct MergeIndex {
     pub(in crate::state) oversized: OrdSet<CellId>,
     /// The forward auth apps by host name.
     pub(in crate::state) hosts: HostIndex,
-    /// The SCIM resources that have had several keys, by the common start of their index entries.
-    pub(in crate::state) scim_copies: OrdSet<Arc<str>>,
+    /// The users who may be suspended.
+    pub(in crate::state) user_conflicts: ConflictIndex,
 }
 
 /// An object whose concurrent edits could not all be kept. Its next write ends the conflict.
@@ -99,7 +99,7 @@ impl View {
         let cells = self.cells.clone();
         cells.iter().for_each(|(id, _)| {
             self.update_mapping_index(id);
-            self.index_scim_copies(id);
+            self.index_user_conflicts(id);
             self.update_host_index(id);
         });
         self.merges.oversized.extend(cells.iter().map(|(id, _)| id).filter(|id| !id.is_within_limit()).cloned());
@@ -111,7 +111,7 @@ impl View {
     /// Updates the index after a cell has changed.
     pub(crate) fn update_merge_index(&mut self, id: &CellId) {
         self.update_mapping_index(id);
-        self.index_scim_copies(id);
+        self.index_user_conflicts(id);
         self.update_host_index(id);
         // Which profiles and app versions count depends on these cells: see `object_versions`.
         match id.collection {

@@ -40,12 +40,32 @@ pub struct MergedSection {
     pub is_suspended: bool,
     /// The source of users that the section describes, if any.
     pub provider: Option<Upstream>,
+    /// The group mappings of a provider, the directory or a SCIM source.
+    pub(crate) group_mappings: Vec<GroupMapping>,
     /// How often the section has been removed.
     pub removals: u32,
     /// When a webhook was first created.
     pub created: Option<Wall>,
     /// A webhook's secret before its latest rotation.
     pub previous_secret: Option<PreviousSigningSecret>,
+}
+
+/// A rule that gives the members of an upstream group a local one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct GroupMapping {
+    /// The [`GroupMapping::id`] of the upstream group.
+    pub id: u64,
+    pub upstream: String,
+    /// The key or an alias of the local group.
+    pub group: String,
+}
+
+impl GroupMapping {
+    /// The hash by which grants name an upstream group. It bounds their size, and keeps personal data out of them.
+    pub fn id(upstream: &str) -> u64 {
+        let hash = blake3::hash(upstream.as_bytes());
+        u64::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
+    }
 }
 
 impl MergedSection {
@@ -100,6 +120,15 @@ impl MergedSection {
             managed_groups,
             ..provider
         });
+        let pairs = match name {
+            SectionName::ScimSource(_) => settings.group_mappings(),
+            _ => provider.iter().flat_map(|provider| provider.groups.clone()).collect(),
+        };
+        let group_mappings = pairs.into_iter().map(|(upstream, group)| GroupMapping {
+            id: GroupMapping::id(&upstream),
+            upstream,
+            group,
+        });
         let is_contested =
             merged.map_or(versions.iter().any(|other| *other != winner), |(merge, _)| !merge.conflicts.is_empty());
         let is_reset = matches!(name, SectionName::General(_)) && settings.values.is_empty() && !is_contested;
@@ -108,6 +137,7 @@ impl MergedSection {
             is_contested: is_contested || is_opened_by_merge,
             is_suspended,
             provider,
+            group_mappings: group_mappings.collect(),
             removals,
             created: winner.created,
             previous_secret: winner.previous_secret.clone(),

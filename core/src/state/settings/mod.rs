@@ -20,6 +20,7 @@ pub use integrations::{
     MAX_INTEGRATIONS, PreviousSigningSecret, ProvisionedGroups, ProvisioningTarget, ScimSource, UserNameSource,
     Webhook,
 };
+pub(crate) use merged_section::GroupMapping;
 pub use merged_section::MergedSection;
 pub use ownership::{AppliedMark, ObjectKind, Ownership};
 pub use policy::{ClusterPolicies, Enrolment, FilePolicyStart, PolicyAuthor};

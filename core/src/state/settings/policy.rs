@@ -12,7 +12,7 @@ use crate::config::{Policies, TwoFactorScope};
 use crate::crdt::Cell;
 use crate::fault::Invalid;
 use crate::state::text::check_name;
-use crate::state::{Collection, CollectionValue, ConflictRule, Membership, ResetCounts, Sub, View};
+use crate::state::{Collection, CollectionValue, ConflictRule, ResetCounts, Sub, View};
 use crate::time::Wall;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -259,10 +259,8 @@ impl View {
 
     /// When a user became part of an audience. `None` if they are not part of it.
     fn joined_audience_at(&self, user: &str, audience: &str) -> Option<Wall> {
-        let joined = |group: &str| {
-            let written = || self.written(Membership::COLLECTION, &Membership::id(user, group)).unwrap_or_default();
-            self.is_member(user, group).then(written)
-        };
+        let joined =
+            |group: &str| self.is_member(user, group).then(|| self.member_since(user, group).unwrap_or_default());
         match audience.strip_prefix(GROUP_PREFIX) {
             Some(group) => joined(self.group_key(group)),
             None if audience == EVERYONE => Some(self.written(Sub::COLLECTION, user).unwrap_or_default()),

@@ -23,7 +23,8 @@ use crate::state::{
     Passkey, PasskeyHandle, PendingReview, Profile, ProvisionedGroup, ProvisionedUser, ProvisioningMark,
     RecoveryCodes, RevocationMark, RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope, SentInvitation,
     SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner, SubjectSalt, TotpKey, TrustedIssuer, UnmanagedAccount,
-    UpstreamIdentity, UserInvitation, UsersFileMarker, WebhookLog, WebhookProgress, WrappingKeyMeta, status,
+    UpstreamIdentity, UserInvitation, UserMerge, UsersFileMarker, WebhookLog, WebhookProgress, WrappingKeyMeta,
+    status,
 };
 
 /// All collections that this build knows. Values in any other collection are stored and replicated, but never read.
@@ -65,6 +66,7 @@ pub const COLLECTIONS: &[CollectionInfo] = &[
     typed_collection::<FilePolicyStart>(NoToken),
     typed_collection::<Membership>(By(guard::guard_membership)),
     typed_collection::<Group>(By(guard::guard_group)),
+    typed_collection::<UserMerge>(Administrators),
     typed_collection::<UsersFileMarker>(NoToken),
     typed_collection::<ImportMarker>(Ordinary),
     typed_collection::<ApiToken>(By(guard::guard_api_token)),

@@ -40,7 +40,7 @@ pub struct User<'a> {
     pub sub: Sub,
     /// What is known of them.
     pub profile: &'a Profile,
-    /// Whether they were disabled, or have a [contested subject](View::contested_subject).
+    /// Whether they were disabled, or are [contested](View::is_contested).
     pub is_disabled: bool,
 }
 
@@ -115,7 +115,7 @@ impl View {
         &self,
         sub: Sub,
         id: &str,
-    ) -> impl Iterator<Item = Sibling<&Value>> {
+    ) -> impl Iterator<Item = Sibling<&Value>> + use<'_, T> {
         let cell = self.cell(T::COLLECTION, id);
         let is_theirs =
             move |value: &Value| value.read::<T>().is_some_and(|value| value.person().is_none_or(|of| of == sub));
@@ -183,7 +183,7 @@ impl View {
     pub fn user(&self, name: &str) -> Option<User<'_>> {
         let sub = *self.get::<Sub>(name)?;
         let profile = self.profile(name, sub)?;
-        let is_disabled = self.is_denied(status::USERS, name) || self.contested_subject(name, sub).is_some();
+        let is_disabled = self.is_denied(status::USERS, name) || self.is_contested(name, sub);
         Some(User { sub, profile, is_disabled })
     }
 
@@ -216,25 +216,11 @@ impl View {
         Some(profile)
     }
 
-    /// The groups that a user belongs to and that exist, in order.
-    pub fn groups_of<'a>(&'a self, user: &'a str) -> impl Iterator<Item = &'a str> + use<'a> {
-        let prefix = Membership::id_prefix(user);
-        let own = self.ids(Membership::COLLECTION, &prefix).take_while(move |id| id.starts_with(&prefix));
-        own.filter_map(|id| Membership::parse(id).map(|(_, group)| group))
-            .filter(move |group| self.is_member(user, group))
-    }
-
     /// The ids of all memberships in these groups, whether the groups exist or not. They are sorted.
     pub fn memberships_in<'a>(&'a self, groups: &'a [&str]) -> impl Iterator<Item = &'a str> {
         let index = self.aliases.member_index();
         let ids = std::collections::BTreeSet::from_iter(groups.iter().flat_map(|group| index.ids_after(group, "")));
         ids.into_iter().filter(move |id| self.value(Membership::COLLECTION, id).is_some())
-    }
-
-    /// Whether a user belongs to a group that exists.
-    pub fn is_member(&self, user: &str, group: &str) -> bool {
-        let id = Membership::id(user, group);
-        self.of_user::<Membership>(user, &id).is_some() && self.get::<Group>(group).is_some()
     }
 
     /// Whether a user may administer the cluster now.
@@ -255,12 +241,6 @@ impl View {
         self.is_admin(maker) || (self.is_helper(maker) && !self.has_role(person))
     }
 
-    /// The writes that added a user to a group and are still in effect. Leaving and rejoining the group gives others.
-    pub(crate) fn membership_writes(&self, user: &str, group: &str) -> impl Iterator<Item = Dot> + use<'_> {
-        let cell = self.cell(Membership::COLLECTION, &Membership::id(user, group));
-        cell.into_iter().flat_map(Cell::siblings).map(|sibling| sibling.dot)
-    }
-
     /// The claims of a user beyond their profile: first their own, then those of their groups.
     pub fn own_claims<'a>(&'a self, user: &'a str) -> impl Iterator<Item = CustomClaims<'a>> + use<'a> {
         let own = self.user(user).map(|user| user.profile).and_then(|profile| {
@@ -274,7 +254,7 @@ impl View {
                 types: group.claim_types.as_ref(),
             })
         };
-        own.into_iter().chain(self.groups_of(user).filter_map(of_group))
+        own.into_iter().chain(self.effective_groups(user).filter_map(of_group))
     }
 
     /// The custom claims of a user and of their groups, with the values of each claim combined.

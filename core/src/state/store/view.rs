@@ -29,8 +29,8 @@ use crate::time::{Now, Wall};
 pub struct View {
     /// The clock readings at the time when the view was published.
     pub read: Now,
-    /// When this node booted, by its wall clock. If that clock was ahead, the time moves back once the peers have confirmed
-    /// the corrected clock.
+    /// When this node booted, by its wall clock. If that clock was ahead, the time moves back once the corrected
+    /// clock is proven.
     pub booted: Wall,
     /// The replica's configuration.
     pub config: Arc<Config>,

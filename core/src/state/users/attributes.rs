@@ -61,7 +61,8 @@ impl View {
     /// The attributes of a user, followed by those of each of their groups.
     pub(crate) fn attributes_of<'a>(&'a self, user: &'a str) -> impl Iterator<Item = Attributes<'a>> + use<'a> {
         let own = self.user(user).map(|user| Attributes::of_user(user.profile));
-        own.into_iter().chain(self.groups_of(user).filter_map(|group| self.get(group).map(Attributes::for_group)))
+        own.into_iter()
+            .chain(self.effective_groups(user).filter_map(|group| self.get(group).map(Attributes::for_group)))
     }
 }
 

@@ -60,11 +60,6 @@ impl ScimMark {
     pub(crate) fn unmanaged_id(sub: Sub) -> String {
         format!("/unmanaged/{sub}")
     }
-
-    /// The prefix of the marks that name the user into whom a duplicate was merged. That user's subject follows it.
-    pub(crate) fn merge_target_prefix(duplicate: Sub) -> String {
-        format!("/merged-into/{duplicate}/")
-    }
 }
 
 /// A sign-in names a new user after the first part of an address.
@@ -96,6 +91,13 @@ impl View {
             }
         }
         pairs
+    }
+
+    /// The undecided pairs of a user whom an external system created. A local user is found only from the other one.
+    pub fn possible_duplicates_of(&self, user: &str) -> Vec<DuplicatePair> {
+        let others = if self.has_external_subject(user) { self.similar_users(user) } else { BTreeSet::new() };
+        let pairs = others.into_iter().map(|other| self.ordered_pair(other, user.into()));
+        pairs.filter(|pair| self.is_undecided(pair)).collect()
     }
 
     fn has_external_subject(&self, user: &str) -> bool {
@@ -136,6 +138,7 @@ impl View {
         // A system that has an account for each user knows them as two people. One that has replaced an account
         // instead has a user who awaits approval.
         !origins.is_empty()
+            && one != other
             && origins.is_disjoint(&self.account_origins(user))
             && !self.has_scim_mark(&ScimMark::separation_id(*one, *other))
             && (self.is_active_user(user) || self.is_active_user(duplicate))

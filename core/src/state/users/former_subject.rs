@@ -195,7 +195,8 @@ impl View {
         let first: (Sub, Arc<str>) = (sub, "".into());
         let listed = users.range(first..).take_while(|(other, _)| *other == sub);
         // The index never drops entries, so each candidate is checked against the stored values.
-        let mut listed = listed.filter(|(_, user)| self.stored_subs(user).contains(&sub));
+        let mut listed =
+            listed.filter(|(_, user)| self.stored_subs(user).contains(&sub) && !self.is_merged_twin(user, sub));
         listed.next().map(|(_, user)| match self.get::<Sub>(user) == Some(&sub) {
             true => SubjectOwnership::User(user.to_string()),
             false => SubjectOwnership::Deleted,
@@ -206,7 +207,9 @@ impl View {
     pub(in crate::state) fn find_user_by_sub(&self, sub: Sub) -> Option<&str> {
         let all = collection_cells(&self.cells, Sub::COLLECTION);
         let candidates = all.filter(|(_, cell)| decode_subs(cell).any(|stored| stored == sub));
-        candidates.map(|(user, _)| &**user).find(|user| self.get::<Sub>(user) == Some(&sub))
+        candidates
+            .map(|(user, _)| &**user)
+            .find(|user| self.get::<Sub>(user) == Some(&sub) && !self.is_merged_twin(user, sub))
     }
 
     /// A `sub` of this user that another node gave to another user concurrently. Apps could not distinguish the two, so
@@ -226,6 +229,11 @@ impl View {
         })
     }
 
+    /// Whether a user with this subject identifier was deleted.
+    pub(crate) fn is_deleted_subject(&self, sub: Sub) -> bool {
+        self.subject_owners(&sub.to_string()).any(|owner| owner.user.is_none())
+    }
+
     /// The login names of the users who may have a contested subject, in order. A name may occur several times.
     pub(super) fn possibly_contested_users(&self, after: &str) -> impl Iterator<Item = &str> + use<'_> {
         let first: (Arc<str>, Arc<str>) = (after.into(), "".into());
@@ -237,7 +245,8 @@ impl View {
     /// and stays contested if there are several.
     pub(crate) fn owners_after_deletion(&self, user: &str) -> BTreeMap<String, SubjectOwner> {
         let mut cells = BTreeMap::new();
-        for sub in self.stored_subs(user) {
+        for sub in self.stored_subs(user).into_iter().filter(|sub| self.surviving_twins(user, *sub).next().is_none())
+        {
             let (own, former) = (sub.to_string(), self.former_subjects(user, sub));
             // The copy needs room for the other fields. A deletion must succeed even without it.
             let copy = former.filter(|former| codec::to_cbor(*former).len() + 64 <= MAX_VALUE_BYTES);

@@ -56,7 +56,7 @@ impl View {
         if self.has_lost_external_account(name) {
             return None;
         }
-        if self.contested_subject(name, sub).is_some() {
+        if self.is_contested(name, sub) {
             return None;
         }
         let mut siblings = self.cell(Profile::COLLECTION, name)?.siblings();

@@ -82,9 +82,6 @@ pub(crate) enum ScimFact {
     Attribute(Namespace, ScimLookup),
     /// The resource with this `id` was deleted, so the `id` is not used again.
     Retired,
-    /// The user with this `id` is disabled under the mark's key. A status names no subject, so only this mark
-    /// identifies the user once the key belongs to another person.
-    Disabled,
     /// The user with this `externalId` was deleted, so a sign-in must not create them again.
     Deleted,
     /// The source deleted the user with this [identity](ScimRecord::identity), whom an administrator had disabled or
@@ -93,7 +90,7 @@ pub(crate) enum ScimFact {
     /// The deleted user with this [identity](ScimRecord::identity) had the name that follows it in the value, and
     /// may get it again.
     Named,
-    /// A mapping added the user with this `id` to the group with the mark's key.
+    /// In store version 2, a mapping added the user with this `id` to the group with the mark's key.
     Granted,
     /// The upstream account with the mark's key has signed in with this value of the link claim.
     Account,
@@ -138,14 +135,13 @@ impl ScimMark {
 }
 
 impl ScimFact {
-    fn prefix(self, source: &str) -> String {
+    pub(crate) fn prefix(self, source: &str) -> String {
         let (kind, tag) = match self {
             ScimFact::Attribute(kind, ScimLookup::Id) => (kind.noun(), "-id"),
             ScimFact::Attribute(kind, ScimLookup::Name) => (kind.noun(), "-name"),
             ScimFact::Attribute(kind, ScimLookup::ExternalId) => (kind.noun(), "-external"),
             ScimFact::Attribute(kind, ScimLookup::Email) => (kind.noun(), "-email"),
             ScimFact::Retired => ("", "retired"),
-            ScimFact::Disabled => (Namespace::Users.noun(), "-disabled"),
             ScimFact::Deleted => ("", "deleted"),
             ScimFact::Blocked => ("", "blocked"),
             ScimFact::Named => ("", "named"),
@@ -162,9 +158,7 @@ impl ScimFact {
     pub fn id(self, source: &str, value: &str, key: &str) -> String {
         let hash = |value: &str| Sub::derive_uuid("symbolon 2026 SCIM index", &[value]).to_string();
         let value = match self {
-            ScimFact::Attribute(_, ScimLookup::Id) | ScimFact::Disabled if value.len() == UUID_CHARS => {
-                value.to_owned()
-            }
+            ScimFact::Attribute(_, ScimLookup::Id) if value.len() == UUID_CHARS => value.to_owned(),
             ScimFact::Attribute(_, ScimLookup::Name | ScimLookup::Email) | ScimFact::Approved => {
                 hash(&normalize_name(value))
             }
@@ -247,14 +241,10 @@ impl ScimRecord {
     }
 }
 
-/// The source, type and `id` in an entry of the index by `id`, or in a [`ScimFact::Disabled`] mark.
-fn parse_id_entry(entry: &str) -> Option<(&str, Namespace, &str)> {
+/// The source and the `id` in an entry of the index of users by `id`.
+pub(super) fn parse_id_entry(entry: &str) -> Option<(&str, &str)> {
     let (source, rest) = entry.split_once('/')?;
-    [Namespace::Users, Namespace::Groups].into_iter().find_map(|kind| {
-        let rest = rest.strip_prefix(kind.noun())?;
-        let value = rest.strip_prefix("-id/").or_else(|| rest.strip_prefix("-disabled/"))?;
-        Some((source, kind, value.get(..UUID_CHARS)?))
-    })
+    Some((source, rest.strip_prefix("user-id/")?.get(..UUID_CHARS)?))
 }
 
 impl View {
@@ -300,7 +290,7 @@ impl View {
     }
 
     /// The keys and records with an attribute value. One `id` has several if two nodes created it under different
-    /// names. Until they are merged, the first one counts, which is a disabled one if there is any.
+    /// names. The first of these twins represents the resource, and is a disabled one if there is any.
     pub(crate) fn scim_matches(
         &self,
         source: &str,
@@ -319,25 +309,9 @@ impl View {
         found
     }
 
-    /// Notes whether the resource of a changed mark has several keys, or was disabled under a former one.
-    pub(in crate::state) fn index_scim_copies(&mut self, cell: &CellId) {
-        if cell.collection == ScimMark::COLLECTION
-            && let Some((source, kind, id)) = parse_id_entry(&cell.id)
-        {
-            let fact = ScimFact::Attribute(kind, ScimLookup::Id);
-            // A deleted copy leaves only its retired ID.
-            let is_retired = self.has_scim_mark(&ScimFact::Retired.id(source, id, ""));
-            let (keys, disabled) =
-                (self.scim_marks(fact, source, id), self.scim_marks(ScimFact::Disabled, source, id));
-            if keys.len() + usize::from(is_retired) > 1 || disabled.iter().any(|key| !keys.contains(key)) {
-                self.merges.scim_copies.insert(fact.id(source, id, "").into());
-            }
-        }
-    }
-
-    /// The source, type and `id` of each resource that may need a merge.
-    pub(crate) fn copied_scim_resources(&self) -> impl Iterator<Item = (&str, Namespace, &str)> {
-        self.merges.scim_copies.iter().filter_map(|entry| parse_id_entry(entry))
+    /// Whether the resource was deleted on a node that did not have this record.
+    pub(crate) fn is_retired(&self, record: &ScimRecord) -> bool {
+        self.has_scim_mark(&ScimFact::Retired.id(&record.source, &record.id, ""))
     }
 
     fn is_scim_active(&self, kind: Namespace, key: &str) -> bool {
@@ -384,25 +358,31 @@ impl View {
         ids
     }
 
-    /// The `id` and `userName` of each of a source's users in a group.
+    /// The `id` and `userName` of each of a source's users in a group, or in one of its twins.
     pub fn scim_members(&self, source: &str, group_key: &str) -> Vec<(String, String)> {
-        let members = self.members_after(group_key, "");
-        members.filter_map(|user| self.scim_reference(source, Namespace::Users, user)).collect()
+        let record = self.scim_record(Namespace::Groups, group_key);
+        let twins = record.map(|it| self.scim_matches(source, Namespace::Groups, ScimLookup::Id, &it.id));
+        let members = twins.into_iter().flatten().flat_map(|(group, _)| self.members_after(group, ""));
+        self.scim_references(source, Namespace::Users, members)
     }
 
     /// The `id` and `displayName` of each of a source's groups to which a user belongs.
     pub fn scim_groups_of(&self, source: &str, user_key: &str) -> Vec<(String, String)> {
-        self.groups_of(user_key).filter_map(|group| self.scim_reference(source, Namespace::Groups, group)).collect()
+        self.scim_references(source, Namespace::Groups, self.groups_of(user_key))
     }
 
-    fn scim_reference(&self, source: &str, kind: Namespace, key: &str) -> Option<(String, String)> {
-        self.scim_record(kind, key).filter(|it| it.source == source).map(|it| (it.id.clone(), it.name(kind)))
-    }
-
-    /// The ID of a user's [`ScimFact::Disabled`] mark. `None` if the user was not provisioned.
-    pub(crate) fn scim_disabled_mark(&self, user: &str) -> Option<String> {
-        let record = self.scim_record(Namespace::Users, user)?;
-        Some(ScimFact::Disabled.id(&record.source, &record.id, user))
+    fn scim_references<'a>(
+        &self,
+        source: &str,
+        kind: Namespace,
+        keys: impl Iterator<Item = &'a str>,
+    ) -> Vec<(String, String)> {
+        let mut listed = BTreeSet::new();
+        let records = keys.filter_map(|key| self.scim_record(kind, key));
+        records
+            .filter(|it| it.source == source && listed.insert(&it.id))
+            .map(|it| (it.id.clone(), it.name(kind)))
+            .collect()
     }
 
     /// Whether a user is disabled, and only a source has disabled them.

@@ -93,7 +93,10 @@ impl View {
     pub fn disabled_users<'a>(&'a self, range: &UserRange) -> impl Iterator<Item = &'a str> + use<'a> {
         let range = range.clone();
         let denied = self.ids(status::USERS, &range.after).map(|user| &**user);
-        let (mut denied, mut contested) = (denied.peekable(), self.possibly_contested_users(&range.after).peekable());
+        let contested = self.possibly_contested_users(&range.after);
+        let contested = contested.chain(self.users_with_possible_conflicts(&range.after).map(|user| &**user));
+        let mut contested = std::collections::BTreeSet::from_iter(contested).into_iter().peekable();
+        let mut denied = denied.peekable();
         // Both lists are sorted, so merging them keeps the order and removes duplicates.
         let denied = std::iter::from_fn(move || {
             let next = denied.peek().into_iter().chain(contested.peek()).min().copied()?;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use minicbor::{Decode, Encode};
 
-use crate::compact::{CollectTree, CompactSort};
+use crate::compact::CompactSort;
 use crate::crdt::{Sibling, earliest, latest};
 use crate::fault::Invalid;
 use crate::state::settings::merged_section::DIRECTORY_SOURCE_NAME;
@@ -22,8 +22,7 @@ const MAX_ACCOUNT_NAME_BYTES: usize = 256;
 /// Links an upstream account to a user. The link is valid while the login name belongs to the same user.
 ///
 /// It is stored in two cells. The one under the account id finds the owner, and alone decides. The one under the login name is for lists. A
-/// third cell holds the groups that the account gave its owner, so that exactly these can be taken away again. A fourth exists
-/// if the account created its owner, and has the email address that the account last provided as its `name`.
+/// third exists if the account created its owner, and has the email address that the account last provided as its `name`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct UpstreamIdentity {
@@ -54,10 +53,10 @@ pub struct UpstreamIdentity {
     #[n(6)]
     #[cbor(default)]
     pub changes: u32,
-    /// Groups that the owner has only because of this account.
+    /// In store version 2, the groups that the owner had only because of this directory account.
     #[n(7)]
     pub groups: Option<BTreeSet<String>>,
-    /// In the fourth cell, whether the address counted as verified because of this account.
+    /// In the third cell, whether the address counted as verified because of this account.
     #[n(8)]
     pub is_email_verified: Option<bool>,
 }
@@ -99,11 +98,6 @@ impl UpstreamIdentity {
     /// The cell that lists an account under a login name.
     pub(crate) fn listing_cell_id(user: &str, account: &str) -> CellId {
         CellId::of::<UpstreamIdentity>(format!("{user}{SEPARATOR}{account}"))
-    }
-
-    /// The ID of the cell that records which groups an account gave its owner.
-    pub(crate) fn groups_cell_id(account: &str) -> String {
-        format!("{SEPARATOR}groups{SEPARATOR}{account}")
     }
 
     /// The ID of the cell that records an account as the source of its owner's profile.
@@ -161,12 +155,6 @@ impl View {
             .map(|it| it.value)
     }
 
-    /// The groups that this user has because of an account. Concurrent values are combined.
-    pub(crate) fn groups_from_account(&self, account: &str, user: &str, sub: Sub) -> BTreeSet<String> {
-        let records = self.user_identity_records(&UpstreamIdentity::groups_cell_id(account), user, sub);
-        records.into_iter().flat_map(|one| one.groups.iter().flatten().cloned()).collect_tree()
-    }
-
     /// The concurrent values that record an account as the source of this user's profile.
     pub(crate) fn profile_source_records(&self, account: &str, user: &str, sub: Sub) -> Vec<&UpstreamIdentity> {
         self.user_identity_records(&UpstreamIdentity::profile_source_cell_id(account), user, sub)
@@ -191,10 +179,15 @@ impl View {
     }
 
     /// Returns true if an account's current or last owner is disabled, so that unlinking the account does not bypass
-    /// the restriction.
+    /// the restriction. The same applies while twins share the account.
     pub(crate) fn is_upstream_disabled(&self, account: &str) -> bool {
         let last = self.last_upstream_identity(account).filter(|last| self.linked_user_exists(last));
+        let has_twin = |link: &UpstreamIdentity| {
+            self.linked_user_exists(link) && !self.account_conflicts(&link.user, link.sub, account).is_empty()
+        };
         last.is_some_and(|last| self.user(&last.user).is_some_and(|user| user.is_disabled))
+            || self.live_writes(UpstreamIdentity::COLLECTION, account).nth(1).is_some()
+                && self.account_links(account).into_iter().any(has_twin)
     }
 
     /// The external accounts with which a user can sign in, each with its id, in the order in which they were linked.

@@ -122,7 +122,7 @@ impl View {
 
     /// The same as [`View::find_user`], for login names and aliases only. If several users have names with the same form, each is found
     /// only by their exact name.
-    pub(crate) fn find_by_username(&self, typed: &str) -> Option<Arc<str>> {
+    pub fn find_by_username(&self, typed: &str) -> Option<Arc<str>> {
         let by_alias = || self.find_by_alias(Namespace::Users, typed).map(Arc::from);
         // An original login name wins, so that an alias cannot capture another user's sign-ins.
         self.find_by_original_name(typed).or_else(by_alias)

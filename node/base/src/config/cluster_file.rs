@@ -1,6 +1,6 @@
 //! Reads and writes the file, next to the node's identity file, that records which cluster the node belongs to. It
-//! contains the cluster's public key and the initial membership statements. No network request changes the file. If
-//! it is lost, the node recreates it from its local data.
+//! contains the cluster's public key and the initial membership statements. If
+//! it is lost or names a replaced key, the node recreates it from its local data.
 
 use std::io;
 use std::path::Path;
@@ -8,10 +8,10 @@ use std::path::Path;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use symbolon_core::crdt::NodeId;
-use symbolon_core::crypto::{Crypto, PublicPoint};
-use symbolon_core::state::{Roster, Statement};
+use symbolon_core::crypto::PublicPoint;
+use symbolon_core::state::{Roster, Statement, StatementKind};
 
-use crate::crypto::identity::write_new;
+use crate::crypto::identity::{write_atomically, write_new};
 
 const HEADER: &str = "symbolon-cluster-v1";
 /// The longest file that is read, in bytes: as long as the longest roster.
@@ -31,8 +31,8 @@ impl ClusterFile {
     }
 
     /// Whether this node joined by an invitation. If so, it also received the list of its peers.
-    pub fn has_joined(&self, node: NodeId, crypto: &Crypto) -> bool {
-        Roster::from_statements(self.key, &self.statements, crypto).invitation_of(node).is_some()
+    pub fn has_joined(&self, node: NodeId) -> bool {
+        self.statements.iter().any(|statement| is_join(statement) && statement.subject() == node)
     }
 
     /// Reads the file; `None` if there is none.
@@ -62,9 +62,27 @@ impl ClusterFile {
     /// # Errors
     /// Fails if the file already exists or cannot be written.
     pub fn write(&self, path: &Path) -> io::Result<()> {
+        write_new(path, self.to_text().as_bytes(), 0o644)
+    }
+
+    /// Writes the file over that of a replaced key, if there is one. Its joins are kept for [`ClusterFile::has_joined`].
+    ///
+    /// # Errors
+    /// The old file cannot be read, or the new one cannot be written.
+    pub fn replace(mut self, path: &Path) -> io::Result<()> {
+        let earlier = ClusterFile::read(path)?.map(|file| file.statements).unwrap_or_default();
+        self.statements.extend(earlier.into_iter().filter(is_join));
+        write_atomically(path, self.to_text().as_bytes(), 0o644)
+    }
+
+    fn to_text(&self) -> String {
         let statements = self.statements.iter().map(|statement| URL_SAFE_NO_PAD.encode(statement.to_bytes()));
         let lines = [HEADER.to_owned(), URL_SAFE_NO_PAD.encode(self.key)].into_iter().chain(statements);
-        let text: String = lines.map(|line| line + "\n").collect();
-        write_new(path, text.as_bytes(), 0o644)
+        lines.map(|line| line + "\n").collect()
     }
+}
+
+/// Whether a statement admits a node that presented an invitation.
+fn is_join(statement: &Statement) -> bool {
+    statement.word == StatementKind::Admit && statement.invitation.is_some()
 }

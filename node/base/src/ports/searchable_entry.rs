@@ -20,7 +20,7 @@ const CLIENT_ACTIONS: [&str; 4] = ["token", "push_request", "introspect", "revok
 
 /// The administrative actions whose entries may list no changed record.
 const ACTIONS_WITHOUT_RECORDS: &str = "end_everything end_session end_sessions found_cluster invite_node join_by_host \
-    join_cluster leave_cluster make_link pin_peer present_membership revoke_node_invitation rotate_signing_key \
+    join_cluster leave_cluster make_link pin_peer present_membership replace_cluster_key revoke_node_invitation rotate_signing_key \
     take_back_access tell_roster copy_ca_key";
 
 /// An audit entry, borrowed from its JSON.

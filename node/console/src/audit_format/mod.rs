@@ -410,6 +410,7 @@ impl AuditFormatter<'_> {
             "evict_audit_entries" => [text.evicted(event.place), refused.saved(object)],
             "redeliver_webhook" => [self.text.webhooks.redelivered(object), refused.saved(object)],
             "import_users_file" => [text.users_file(), refused.saved(object)],
+            "replace_cluster_key" => [done.cluster_key_replaced(), refused.cluster_key_replaced()],
             "found_cluster" => [done.cluster_founded(), refused.cluster_founded()],
             "tell_roster" => [done.roster_changed(), refused.roster_changed()],
             "copy_ca_key" => [done.ca_key_copied(object), refused.saved(object)],

@@ -297,7 +297,9 @@ fn local_sign_in_obstacle<'a>(
         }
         let address = console.app.site().url_for(&format!("{}/enable", user_path(name)));
         let enable = AccessRemedy::link_to_page(console.app.text.person_questions.enable_now(), address);
-        return Some((text.disabled(), vec![enable]));
+        let conflict = view.user_conflicts(name).pop_first().filter(|_| console.is_admin());
+        let reason = conflict.map(|conflict| super::duplicates::describe_conflict(console, view, name, &conflict));
+        return Some((reason.unwrap_or_else(|| text.disabled()), vec![enable]));
     }
     if let Some(obstacle) = SignInObstacle::of_account(view, name) {
         return Some(explain_obstacle(console, view, name, &obstacle));

@@ -18,6 +18,7 @@ use symbolon_http::pages::response::{reject_form, render};
 use super::super::Console;
 use super::super::confirmation::{ConfirmActionPage, ConfirmationTexts};
 use super::super::frame::MenuItem;
+use super::duplicates::describe_conflict;
 use super::{display_name, exposure_warning, offboarding, user_not_found, user_page_path, user_path};
 
 /// The maximum number of apps that a confirmation names.
@@ -66,6 +67,7 @@ impl UserAction {
             UserAction::Enable | UserAction::CancelOffboarding if view.has_role(user) => {
                 console.require_recent_sign_in()
             }
+            UserAction::Enable if !view.user_conflicts(user).is_empty() => console.require_recent_sign_in(),
             UserAction::Disable
             | UserAction::Enable
             | UserAction::CancelOffboarding
@@ -88,7 +90,9 @@ impl UserAction {
                 text.disable_now(),
             ),
             UserAction::Enable => {
-                let points = [text.enable_lead()].into_iter().chain(schedule).collect();
+                let conflicts = view.user_conflicts(user);
+                let causes = conflicts.iter().map(|conflict| describe_conflict(console, view, user, conflict));
+                let points = causes.chain([text.enable_lead()]).chain(schedule).collect();
                 (text.enable(name), points, text.undone(), text.enable_now())
             }
             UserAction::CancelOffboarding => {

@@ -6,6 +6,7 @@ mod actions;
 mod app_passwords;
 mod bulk;
 mod bulk_pages;
+mod duplicates;
 mod edit;
 mod export;
 mod filter;
@@ -88,6 +89,16 @@ pub(crate) fn routes() -> Routes {
             "/ui/people/{name}/enrollment-link",
             get(link::confirm_enrollment, Requirement::VIEW.with_fresh_sign_in())
                 .post(link::submit_enrollment, Requirement::CHANGE.with_fresh_sign_in()),
+        )
+        .route(
+            "/ui/people/{name}/merge",
+            get(duplicates::confirm_merge, Requirement::VIEW.with_fresh_sign_in())
+                .post(duplicates::merge, Requirement::CHANGE.with_fresh_sign_in()),
+        )
+        .route(
+            "/ui/people/{name}/separate",
+            get(duplicates::confirm_separation, Requirement::VIEW.with_fresh_sign_in())
+                .post(duplicates::separate, Requirement::CHANGE.with_fresh_sign_in()),
         )
         .route(
             "/ui/people/{name}/offboard",

@@ -19,6 +19,7 @@ use super::super::Console;
 use super::super::apps::{AppIcon, UsableApps};
 use super::super::claims::{self, ClaimList};
 use super::super::frame::{Frame, MenuItem};
+use super::duplicates::{self, DuplicateNote};
 use super::offboarding::OffboardingSummary;
 use super::suggestions::similar_groups;
 use super::summary::UserSummary;
@@ -38,6 +39,7 @@ struct UserPage<'a> {
     /// Whether a lesser role could have chosen a credential that no administrator has accepted.
     exposure_warning: Option<SafeHtml<'a>>,
     has_withheld_role: bool,
+    duplicates: Vec<DuplicateNote<'a>>,
     resets: Vec<(String, SafeHtml<'a>)>,
     last_sign_in: Option<SafeHtml<'a>>,
     password_changed: Option<SafeHtml<'a>>,
@@ -89,6 +91,7 @@ async fn build_page<'a>(
             .withholds_role(login_name, view.admin_group())
             .then(|| exposure_warning(console, view, login_name)),
         has_withheld_role: view.has_withheld_role(login_name),
+        duplicates: duplicates::notes(console, view, login_name),
         resets: credential_reset_links(console, view, login_name),
         last_sign_in: view.last_recorded_sign_in(login_name).map(|at| frame.time(at)),
         password_changed: view.credential(login_name).map(|credential| frame.time(credential.changed)),

@@ -9,7 +9,7 @@ use symbolon_api::names::{UserMerge, UserSeparation};
 use symbolon_api::readiness::Condition;
 use symbolon_core::admin::{MergeUsers, SeparateUser};
 use symbolon_core::fault::{Message, list_names};
-use symbolon_core::state::{DuplicatePair, View};
+use symbolon_core::state::{DuplicatePair, Namespace, View};
 use symbolon_recipes::quote::{QuoteContext, Syntax};
 
 use super::apply_change;
@@ -30,7 +30,7 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/users/{name}/merge")
         .post(merge, Requirement::ALL_SECTIONS, |op| {
-            op.summary("Moves a duplicate's external accounts to this user, and deletes the duplicate.")
+            op.summary("Moves a duplicate's external accounts to this user, and disables the duplicate.")
                 .body::<UserMerge>(json!({ "duplicate": "ada-2" }))
                 .errors(&[404, 409])
                 .empty_or_receipt()
@@ -67,7 +67,8 @@ async fn separate(
     apply_change(&app, admin, request, &wait.or_brief_wait()).await
 }
 
-/// Warnings about possible duplicates, users whom no external system manages, and skipped entries of the users file.
+/// Warnings about possible duplicates, users whom no external system manages, memberships of unknown origin,
+/// and skipped entries of the users file.
 pub(super) fn warnings(view: &View) -> Vec<Condition> {
     let pairs = view.duplicate_users(MAX_WARNINGS).into_iter().map(|pair| describe_pair(view, &pair));
     let unmanaged = view.scim_sources().filter_map(|source| unmanaged_users_warning(view, &source));
@@ -97,7 +98,17 @@ pub(super) fn warnings(view: &View) -> Vec<Condition> {
         )
     });
 
-    let messages = waiting.chain(pairs).chain(detached).chain(unmanaged).chain(skipped);
+    let unreviewed = view.unreviewed_memberships().take(MAX_WARNINGS).map(|(user, group)| {
+        Message::new(
+            "membership_unreviewed",
+            "an earlier release did not record whether a mapping added {user:?} to {group:?}, so removing a mapping \
+             will not end this membership: keep it with `symbolon group add-member`, or end it with `symbolon group \
+             remove-member`",
+            &[&view.user_name(user), &view.current_name(Namespace::Groups, group)],
+        )
+    });
+
+    let messages = waiting.chain(pairs).chain(detached).chain(unreviewed).chain(unmanaged).chain(skipped);
     messages
         .map(|message| Condition { name: message.id.unwrap_or_default().to_owned(), detail: message.text })
         .collect()

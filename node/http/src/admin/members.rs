@@ -11,11 +11,12 @@ use hyper::StatusCode;
 use serde::Serialize;
 use serde_json::{Value, json};
 use symbolon_api::members::{
-    Founding, LeaveResult, ListedNodeInvitation, Member, MemberList, NodeInvitation, NodeInvitationList, Statements,
+    Founding, KeyReplacementResult, LeaveResult, ListedNodeInvitation, Member, MemberList, NodeInvitation,
+    NodeInvitationList, Statements,
 };
 use symbolon_core::admin::{
-    FoundCluster, Invite, Leave, LeaveOutcome, ListedInvitation, RevokeNodeInvitation, SubmitStatements,
-    node_invitations,
+    FoundCluster, Invite, KeyReplacement, Leave, LeaveOutcome, ListedInvitation, ReplaceClusterKey,
+    RevokeNodeInvitation, SubmitStatements, node_invitations,
 };
 use symbolon_core::admission;
 use symbolon_core::config::Config;
@@ -50,6 +51,15 @@ pub(super) fn routes() -> Routes {
             .body::<Founding>(json!({ "statement": "" }))
             .errors(&[409])
             .responds_empty(&[204])
+        })
+        .at("/api/admin/members/key")
+        .put(replace_cluster_key, Requirement::NO_API_TOKEN, |op| {
+            op.summary(
+                "Replaces the cluster key that this node trusts. Available only to `symbolon node rotate-key` on the \
+                 node's host.",
+            )
+            .body::<Statements>(json!({ "statements": [] }))
+            .returns::<KeyReplacementResult>(200)
         })
         .at("/api/admin/members/invite")
         .post(invite, Requirement::NODES, |op| {
@@ -109,6 +119,27 @@ async fn set_cluster_key(
         true => Ok(StatusCode::NO_CONTENT.into_response()),
         false => Err(ApiError::new(409, "exists", "another command has just created the cluster key: try again")),
     }
+}
+
+/// Replaces the cluster key. An administrator may not, because the thief of the key could be one.
+async fn replace_cluster_key(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Json(statements): Json<Statements>,
+) -> Result<axum::Json<Value>, ApiError> {
+    if admin.0 != Actor::Operator {
+        let message = "the cluster key can only be replaced on the node's host: run `symbolon node rotate-key` there";
+        return Err(ApiError::new(403, "not_the_operator", message));
+    }
+
+    // The operator continues on another member, which needs the new key's statements.
+    let wait = WaitParams::default().or_brief_wait();
+    let (outcome, _) = commit_change(&app, admin, ReplaceClusterKey(decode_statements(&statements)?), &wait).await?;
+    let undecided = match outcome {
+        KeyReplacement::Replaced => Vec::new(),
+        KeyReplacement::Undecided(nodes) => nodes.iter().map(ToString::to_string).collect(),
+    };
+    Ok(to_json(KeyReplacementResult { undecided }))
 }
 
 /// Makes an invitation: the string with which a new node is started.
@@ -241,12 +272,14 @@ async fn add_statements(
     State(app): State<Arc<App>>,
     admin: Admin,
     Params(wait): Params<WaitParams>,
-    Json(Statements { statements }): Json<Statements>,
+    Json(statements): Json<Statements>,
 ) -> Result<Response, ApiError> {
+    apply_change(&app, admin, SubmitStatements(decode_statements(&statements)?), &wait).await
+}
+
+fn decode_statements(Statements { statements }: &Statements) -> Result<Vec<Statement>, ApiError> {
     let read = |text: &String| Statement::from_bytes(&URL_SAFE_NO_PAD.decode(text).ok()?);
     let statements: Option<Vec<Statement>> = statements.iter().map(read).collect();
-    let statements = statements.ok_or_else(|| {
-        ApiError::new(400, "invalid", "statements: must be a list of signed statements in base64url")
-    })?;
-    apply_change(&app, admin, SubmitStatements(statements), &wait).await
+    statements
+        .ok_or_else(|| ApiError::new(400, "invalid", "statements: must be a list of signed statements in base64url"))
 }

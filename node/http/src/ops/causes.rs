@@ -16,9 +16,11 @@ const SOURCES: &[CauseSource] = &[
     crate::tasks::delivery::logout::causes,
     crate::tasks::delivery::mail_queue::causes,
     super::dependencies::causes,
+    super::cluster_key::causes,
     super::oversized::causes,
     super::provider_admission::causes,
     super::revocations::causes,
+    super::user_conflicts::causes,
     crate::tasks::delivery::refused_changes::causes,
 ];
 

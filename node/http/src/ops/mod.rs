@@ -4,6 +4,7 @@ pub mod alarms;
 pub mod backups;
 pub mod ca_certificate;
 mod causes;
+mod cluster_key;
 pub(crate) mod conflicts;
 pub mod dependencies;
 pub mod metrics_access;
@@ -17,6 +18,7 @@ pub mod redundancy;
 mod revocations;
 pub mod scim_health;
 pub(crate) mod settings_probe;
+mod user_conflicts;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;

@@ -1,10 +1,15 @@
 //! The files that a node's configuration names: the data directory, provider secrets, users and the cluster file.
 
+use std::path::{Path, PathBuf};
+
 use symbolon_base::config::cluster_file::ClusterFile;
 use symbolon_base::config::{self, Settings, UsersError};
 use symbolon_base::permissions::create_node_dir;
+use symbolon_base::runtime::handle::Handle;
+use symbolon_base::runtime::shutdown::wait_for_stop;
 use symbolon_core::config::StaticUser;
 use symbolon_core::state::Roster;
+use tokio::sync::watch;
 
 use super::NodeError;
 
@@ -49,20 +54,36 @@ pub fn knows_its_peers(settings: &Settings) -> bool {
     settings.peers_file().exists() && load_cluster_file(settings).ok().flatten().is_some_and(has_joined)
 }
 
-/// Writes the cluster file again if it was lost. The replica has found the cluster key on its disk, and finds it there again if the file cannot be
+/// Writes the cluster file again if it was lost, or names a replaced key. The replica has found the cluster key on its disk, and finds it there again if the file cannot be
 /// written.
-pub(super) fn rewrite_cluster_file(settings: &Settings, roster: &Roster) {
+pub(super) fn rewrite_cluster_file(path: &Path, roster: &Roster) {
     let Some(file) = ClusterFile::from_roster(roster) else { return };
-    let path = settings.cluster_file();
-    match file.write(&path) {
+    match file.replace(path) {
         Ok(()) => tracing::info!(
             path = %path.display(),
-            "the cluster file was missing and has been recreated from local data"
+            "the cluster file was missing or outdated, and has been recreated from local data"
         ),
         Err(problem) => tracing::warn!(
             %problem,
             path = %path.display(),
-            "the cluster file is missing and cannot be recreated"
+            "the cluster file is missing or outdated, and cannot be recreated"
         ),
+    }
+}
+
+/// Rewrites the cluster file whenever the node replaces its cluster key, because `init --like` and backups copy the file.
+pub(super) async fn follow_cluster_key(handle: Handle, path: PathBuf, mut stop: watch::Receiver<bool>) {
+    let mut known = handle.view().roster.key().copied();
+    loop {
+        tokio::select! {
+            () = handle.wait_for_view(|view| view.roster.key().is_some_and(|key| Some(*key) != known)) => {}
+            () = wait_for_stop(&mut stop) => return,
+        }
+
+        // The command that creates the first key writes the file itself.
+        let roster = handle.view().roster.clone();
+        if std::mem::replace(&mut known, roster.key().copied()).is_some() {
+            rewrite_cluster_file(&path, &roster);
+        }
     }
 }

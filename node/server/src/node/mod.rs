@@ -46,7 +46,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
-use self::files::{create_data_dir, rewrite_cluster_file};
+use self::files::{create_data_dir, follow_cluster_key, rewrite_cluster_file};
 pub use self::files::{knows_its_peers, load_cluster_file, load_upstreams, load_users, users_with_warnings};
 pub use self::reload::Reloader;
 use crate::blocking_pool::WorkerPool;
@@ -238,8 +238,8 @@ impl Node {
     ) -> Result<Node, NodeError> {
         let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &ports.crypto)?;
         let cluster = load_cluster_file(settings)?;
-        let has_cluster_file = cluster.is_some();
-        let config = replica_config(settings, cluster, &keys, &ports)?;
+        let key_in_file = cluster.as_ref().map(|cluster| cluster.key);
+        let config = replica_config(settings, cluster, &keys)?;
         let branding = Branding::read(settings)?;
         branding.languages.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
         let tls = match settings.plain {
@@ -285,9 +285,10 @@ impl Node {
             }
             other => other,
         })?;
-        if !has_cluster_file {
-            rewrite_cluster_file(settings, &node.handle.view().roster);
+        if key_in_file.as_ref() != node.handle.view().roster.key() {
+            rewrite_cluster_file(&settings.cluster_file(), &node.handle.view().roster);
         }
+        task::spawn(follow_cluster_key(node.handle.clone(), settings.cluster_file(), node.stop.subscribe()));
         certificates::spawn_certificate_tasks(&node, acme, clock);
         backups.start(&node);
         if let Some(directory) = directory {
@@ -420,9 +421,8 @@ fn replica_config(
     settings: &Settings,
     cluster: Option<ClusterFile>,
     keys: &IdentityKeys,
-    ports: &Ports,
 ) -> Result<Config, NodeError> {
-    let has_joined = cluster.as_ref().is_some_and(|cluster| cluster.has_joined(keys.node(), &ports.crypto));
+    let has_joined = cluster.as_ref().is_some_and(|cluster| cluster.has_joined(keys.node()));
     if has_joined && !settings.database_file().exists() && !settings.peers_file().exists() {
         return Err(NodeError::Belonging { path: settings.peers_file(), doubt: ClusterKeyError::Alone });
     }

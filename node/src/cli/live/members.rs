@@ -2,6 +2,7 @@
 
 mod keep;
 mod renew;
+mod rotate_key;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,6 +60,10 @@ pub(in crate::cli) enum NodeCommand {
     ///
     /// Run it on the node's host. The first `symbolon node invite` also creates the key if there is none.
     CreateKey,
+    /// Replace a stolen or lost cluster key. Users, apps and sessions are unaffected.
+    ///
+    /// Run it on one member's host, where it creates the new key, and then with --existing on every other member's host.
+    RotateKey(rotate_key::RotateKeyArgs),
     /// Set the address at which peers reach this node. The issuer URL stays the same.
     ///
     /// Run it on the node's host, and then restart the node. It changes http.address in the configuration file.
@@ -194,6 +199,7 @@ impl NodeCommand {
                 invitations::revoke_node_invitation(node, &invitation, &wait).await
             }
             NodeCommand::CreateKey => create_key(node).await,
+            NodeCommand::RotateKey(args) => rotate_key::rotate_key(node, args).await,
             NodeCommand::SetAddress { .. } => unreachable!("`run_members` handles it without contacting the node"),
             NodeCommand::List if node.json => {
                 let members =
@@ -562,15 +568,12 @@ impl Membership {
 
     /// Asks the operator for the cluster key.
     fn prompt_key(&self) -> Result<Arc<dyn SigningKey>, Failure> {
-        let typed = prompt_for_password("Cluster key")?;
-        let scalar = URL_SAFE_NO_PAD.decode(typed.trim()).ok().map(Zeroizing::new);
-        let scalar = scalar.and_then(|bytes| <[u8; 32]>::try_from(bytes.as_slice()).ok().map(Zeroizing::new));
-        let key = scalar.and_then(|scalar| crypto::production().ecdsa.signing_key(&scalar));
+        let key = read_key("Cluster key")?;
         let fits = |key: &Arc<dyn SigningKey>| self.cluster_key == Some(URL_SAFE_NO_PAD.encode(key.public()));
         let wrong = || {
             Failure::Failed(
-                "wrong cluster key: enter the key that `symbolon init`, `symbolon node create-key` or the first \
-                 `symbolon node invite` printed"
+                "wrong cluster key: enter the key that `symbolon init`, `symbolon node create-key`, the first \
+                 `symbolon node invite` or the last `symbolon node rotate-key` printed"
                     .into(),
             )
         };
@@ -622,6 +625,14 @@ impl Membership {
             }
         }
     }
+}
+
+/// Asks the operator for a private cluster key. `None` if the input is not a key.
+fn read_key(prompt: &str) -> Result<Option<Arc<dyn SigningKey>>, Failure> {
+    let typed = prompt_for_password(prompt)?;
+    let scalar = URL_SAFE_NO_PAD.decode(typed.trim()).ok().map(Zeroizing::new);
+    let scalar = scalar.and_then(|bytes| <[u8; 32]>::try_from(bytes.as_slice()).ok().map(Zeroizing::new));
+    Ok(scalar.and_then(|scalar| crypto::production().ecdsa.signing_key(&scalar)))
 }
 
 /// A node in a list, by its id or its name. Names are the nodes' own choice, so an id comes first.

@@ -21,7 +21,7 @@ const GROUP_LISTS: [&str; 3] = ["groups", "for", "token_groups"];
 pub(in crate::cli) struct MergeArgs {
     /// The user who remains.
     name: String,
-    /// The user who is deleted.
+    /// The user who is disabled.
     duplicate: String,
     #[command(flatten)]
     wait: WaitArgs,

@@ -119,7 +119,7 @@ pub(in crate::cli) enum UserCommand {
     /// Merge a duplicate from a directory, provider or SCIM source into a user.
     ///
     /// The duplicate's external accounts, denials, disabling and scheduled offboarding pass to the user. The duplicate
-    /// is deleted, with its credentials and manual memberships. A directory's password replaces the user's own.
+    /// is disabled, and keeps its credentials and manual memberships. A directory's password replaces the user's own.
     Merge(names::MergeArgs),
     /// Mark a user as separate, which ends the warnings and alarms about a possible duplicate.
     Separate(names::SeparateArgs),
@@ -130,7 +130,7 @@ pub(in crate::cli) enum UserCommand {
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Enable a disabled user.
+    /// Enable a disabled or suspended user.
     Enable {
         /// The username.
         name: String,

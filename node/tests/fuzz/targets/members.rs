@@ -93,6 +93,7 @@ pub const COLLECTION_CHECKS: &[fn(&[u8]) -> bool] = &[
     round_trips::<symbolon_core::state::AppHost>,
     round_trips::<symbolon_core::state::DeletedApp>,
     round_trips::<symbolon_core::state::MailQueueRecord>,
+    round_trips::<symbolon_core::state::UserMerge>,
 ];
 
 pub fn fuzz_stored_value(data: &[u8]) -> bool {
@@ -230,6 +231,7 @@ fn integration_seeds() -> Vec<Vec<u8>> {
         encode_value(&symbolon_core::state::AppHost::default()),
         encode_value(&symbolon_core::state::DeletedApp::default()),
         encode_value(&symbolon_core::state::MailQueueRecord::default()),
+        encode_value(&symbolon_core::state::UserMerge::new(Sub([8; 16]), "eva-2", Sub([2; 16]))),
     ]
 }
 

@@ -223,6 +223,7 @@ fn signed_record() -> NodeRecord {
         local_sections: Default::default(),
         role_groups: None,
         issuer_fingerprint: None,
+        cluster_key_fingerprint: None,
         ldap_url: Default::default(),
         supersedes: Some(Incarnation(3)),
         unconfirmed: Some(symbolon_core::state::RecoveryMark::Restored),

@@ -5,6 +5,7 @@
 //! effects. Each credential is probed on a node whenever its expected validity there changes, and again at intervals.
 //! Probes also read every edited field, and try the credentials that less privileged callers know.
 
+pub(crate) mod accounts;
 mod following;
 mod objects;
 mod retries;
@@ -229,8 +230,7 @@ impl InvariantInput<'_> {
         if self.rules.needs_peers || self.model.may_replace_keys(self.knowledge) {
             return true;
         }
-        // Manual: "A node that has only the notice returns 503 for the affected credentials".
-        if self.model.nodes[self.knowledge.node].pending_notice.was_active_since(self.knowledge.began_ms) {
+        if self.may_await_revocation() {
             return true;
         }
         let (faults, profile, gossip) = (&self.model.conditions, &self.plan.faults, self.plan.gossip.config());
@@ -249,6 +249,15 @@ impl InvariantInput<'_> {
             recent.filter(|event| event.node == self.knowledge.node).count() > LOOKUP_FLOOD_REQUESTS
         };
         !(self.must_succeed() || self.rules.is_guess || is_plain_refusal && is_settled && !is_crowded())
+    }
+
+    /// Manual: "A node that has only the notice returns 503 for the affected credentials".
+    fn may_await_revocation(&self) -> bool {
+        let has_notice =
+            self.model.nodes[self.knowledge.node].pending_notice.was_active_since(self.knowledge.began_ms);
+        // The ticket of a sign-in's first step is affected, even if the second factor is not.
+        let needs_ticket = self.rules.credential.as_ref().is_some_and(|credential| credential.of.needs_ticket);
+        has_notice && (needs_ticket || self.verdict != Verdict::MustAccept)
     }
 
     fn explain_condition(&self, condition: &Condition) -> String {
@@ -423,6 +432,7 @@ fn probe_node(workload: &Workload, plan: &Plan, at_ms: u64, probed: ProbedNode) 
             check(terms, Ok(()), Verdict::Either)?;
         }
     }
+    accounts::check(&workload.model(), &at, &view)?;
     count_edit_verdicts(&workload.model(), &view, &at);
     let edits = workload.model().edits.clone();
     for edit in edits.into_iter().filter(|edit| (edit.field.read)(&view) == Some(!edit.value)) {

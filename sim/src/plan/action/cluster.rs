@@ -28,6 +28,14 @@ pub struct Expel {
     pub node: String,
 }
 
+/// Each node of the step replaces its cluster key with one that admits all initial members.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReplaceClusterKey {
+    #[serde(rename = "replace-cluster-key")]
+    pub yes: TrueFlag,
+}
+
 /// The node leaves the cluster permanently. `heals` has to name all other nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

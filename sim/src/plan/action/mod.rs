@@ -147,6 +147,7 @@ macro_rules! with_actions {
             "join" Join Request,
             "expel" Expel Request,
             "leave" Leave Request,
+            "replace-cluster-key" ReplaceClusterKey Request,
             "end-sessions" EndSessions Request,
             "end-everything" EndEverything Request,
             "add-user" AddUser Request,

@@ -51,6 +51,8 @@ const SERVER_ALARMS: &[&str] = &[
     "scim_token_expiring",
     "scim_token_rotation_due",
     "unlisted_proxy",
+    "user_suspended",
+    "cluster_key_mismatch",
 ];
 
 /// Whether a node raises an alarm.

@@ -15,7 +15,7 @@ use super::impact::Impact;
 use super::{Action, ActionDefinition};
 use crate::client::admin_routes::{AdminRoute, ApiCall};
 use crate::client::{AdminRequest, Call, CallResult};
-use crate::plan::action::{Expel, Leave, RotateKey, SeedAll, SetClusterKey, WithdrawKey};
+use crate::plan::action::{Expel, Leave, ReplaceClusterKey, RotateKey, SeedAll, SetClusterKey, WithdrawKey};
 use crate::plan::{NodeSelector, Plan};
 use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
@@ -81,6 +81,35 @@ impl ActionDefinition for Expel {
             body,
         );
         Some(ask.observed_as(Call::Expel { node, said: statements }))
+    }
+}
+
+impl ActionDefinition for ReplaceClusterKey {
+    fn action(&self) -> Action<'_> {
+        Action::new("replace the cluster key").simulated_only(Some("live clusters have no cluster key"))
+    }
+
+    fn problem(&self, plan: &Plan, _: &NodeSelector) -> Option<String> {
+        (plan.has_expulsion() || !plan.newcomers.is_empty())
+            .then(|| "a plan that replaces the cluster key cannot also expel or admit nodes".into())
+    }
+
+    fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
+        let (nodes, _) = names.members.as_ref()?;
+        let key = names.next_cluster_key.as_ref()?;
+        let admit =
+            |node: &NodeId| Statement::sign(&**key, &key.public(), (StatementKind::Admit, *node), None, Wall(0));
+        let statements: Vec<Statement> = nodes.values().map(admit).collect();
+
+        let texts: Vec<String> = statements.iter().map(|it| URL_SAFE_NO_PAD.encode(it.to_bytes())).collect();
+        let body = json!({ "statements": texts });
+        let request = StepRequest::admin_change(
+            admin::ReplaceClusterKey(statements),
+            Method::PUT,
+            "/api/admin/members/key",
+            body,
+        );
+        Some(request.observed_as(Call::ReplaceClusterKey(key.public())))
     }
 }
 

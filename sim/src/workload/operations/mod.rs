@@ -22,6 +22,7 @@ mod disturbances;
 mod edits;
 mod email;
 mod escalation;
+mod external_accounts;
 mod factors;
 mod failover;
 mod general_settings;
@@ -194,6 +195,8 @@ impl Operation {
             .chain(deprovisioning::OPERATIONS)
             .chain(notifications::OPERATIONS)
             .chain(procedures::INTEGRATIONS)
+            .chain(external_accounts::SETUP)
+            .chain(Operation::for_external_accounts().into_iter().flatten())
             .chain(quota::OPERATIONS)
             .chain(overload::OPERATIONS)
             .chain(repeated_forms::STRICT_OPERATIONS)
@@ -225,6 +228,11 @@ impl Operation {
     /// Like [`Operation::supplementary`], for forms that are submitted twice.
     pub(crate) fn for_repeated_forms() -> impl Iterator<Item = &'static Operation> {
         repeated_forms::OPERATIONS.iter()
+    }
+
+    /// Like [`Operation::supplementary`]: those for a mapped membership, and those for duplicate users.
+    pub(crate) fn for_external_accounts() -> [&'static [Operation]; 2] {
+        [external_accounts::GRANT_OPERATIONS, external_accounts::MERGE_OPERATIONS]
     }
 
     pub fn procedures() -> &'static [Operation] {

@@ -31,6 +31,30 @@ pub(super) fn session_ended_outside_the_model(input: Input) -> Violated {
     )))
 }
 
+pub(super) fn member_added_outside_the_model(input: Input) -> Violated {
+    let user = if input == Input::Wrong { "mara" } else { "rene" };
+    run(&plan(&format!(
+        "step = [
+            {{ on = 'n1', do = {{ perform = 'connect-accounts' }} }},
+            {{ on = 'n1', do = {{ edit = {{ 'users/{user}/groups/crew' = true }} }} }},
+            {{ do = {{ wait = '5s' }} }},
+        ]"
+    )))
+}
+
+/// The variant chooses to disable rene.
+pub(super) fn user_enabled_outside_the_model(input: Input) -> Violated {
+    let disabled = input == Input::Correct;
+    run(&plan(&format!(
+        "step = [
+            {{ on = 'n1', do = {{ perform = 'connect-accounts' }} }},
+            {{ on = 'n1', do = {{ perform = 'restrict-duplicate', variant = 2 }} }},
+            {{ on = 'n1', do = {{ edit = {{ 'users/rene/disabled' = {disabled} }} }} }},
+            {{ do = {{ wait = '5s' }} }},
+        ]"
+    )))
+}
+
 pub(super) fn node_that_cannot_start(input: Input) -> Violated {
     let mut plan = plan("");
     if input == Input::Wrong {

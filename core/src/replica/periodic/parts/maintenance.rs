@@ -19,10 +19,6 @@ pub(crate) struct MaintenanceSchedule {
     last_purge_vector: Option<VersionVector>,
     /// True if an empty cell was merged since empty cells were last checked.
     has_new_tombstones: bool,
-    /// The ops that this node had when the latest check of mapped memberships began.
-    mapping_check_vector: Option<VersionVector>,
-    /// The user after whom an unfinished check of mapped memberships continues.
-    mapping_cursor: Option<String>,
 }
 
 impl MaintenanceSchedule {
@@ -34,8 +30,6 @@ impl MaintenanceSchedule {
             last_data_flags: None,
             last_purge_vector: None,
             has_new_tombstones: false,
-            mapping_check_vector: None,
-            mapping_cursor: None,
         }
     }
 
@@ -58,21 +52,6 @@ impl MaintenanceSchedule {
     /// Stores the health flags. Returns false if they have not changed since the last check.
     pub(crate) fn update_health_flags(&mut self, flags: &HealthFlags) -> bool {
         self.last_health_flags.replace(flags.clone()).as_ref() != Some(flags)
-    }
-
-    /// The user after whom the check of mapped memberships continues. After a complete check, the next one begins only
-    /// when the state has changed.
-    pub(crate) fn take_mapping_cursor(&mut self, vector: &VersionVector) -> Option<String> {
-        if self.mapping_cursor.is_none() && self.mapping_check_vector.as_ref() != Some(vector) {
-            self.mapping_check_vector = Some(vector.clone());
-            return Some(String::new());
-        }
-        self.mapping_cursor.take()
-    }
-
-    /// Records where the check of mapped memberships continues. `None` completes it.
-    pub(crate) fn set_mapping_cursor(&mut self, cursor: Option<String>) {
-        self.mapping_cursor = cursor;
     }
 
     /// A removed cell was merged.

@@ -60,7 +60,7 @@ pub(super) async fn renew_memberships(node: &RemoteNode, keep_history: bool, wai
 
 /// The former members whose removal is signed again with a reset at `time`. Without that, a later renewal on a node
 /// with an outdated list of members would readmit them.
-fn retained_removals(known: &Membership, time: Wall) -> Vec<&Member> {
+pub(super) fn retained_removals(known: &Membership, time: Wall) -> Vec<&Member> {
     // A reset does not erase an admission that a fast clock has dated later.
     let outlasts_reset = |member: &&Member| member.admitted_at_ms.is_some_and(|at| Wall(at) >= time);
     let (mut retained, mut optional): (Vec<_>, Vec<_>) =

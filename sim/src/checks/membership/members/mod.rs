@@ -4,7 +4,9 @@
 //! * A node that has acknowledged or stored a removal excludes the removed node from then on. An expulsion also
 //!   excludes the nodes that it invited, and survives a lost database.
 //! * A node that joins receives the expulsions and the peers of its inviter.
+//! * A node trusts a new cluster key only after its own operator's command, and never returns to the old one.
 
+mod cluster_keys;
 mod late_changes;
 mod model;
 
@@ -17,6 +19,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::Table;
 use symbolon_core::state::{Activity, KeyStage, Statement, StatementKind, View};
 
+use self::cluster_keys::ClusterKeys;
 use self::late_changes::LateChanges;
 use self::model::{MembershipModel, Removal, RemovalKind};
 use super::stored_statements;
@@ -44,6 +47,7 @@ struct MembershipCheck {
     model: MembershipModel,
     nodes: BTreeMap<usize, NodeState>,
     late_changes: LateChanges,
+    cluster_keys: ClusterKeys,
     samples: Samples,
 }
 
@@ -67,6 +71,7 @@ impl MembershipCheck {
         let Some(state) = self.nodes.get_mut(&moment.node) else { return };
         let is_on_new_machine = moment.conditions.periods(moment.node).members_restored.was_active_since(state.at_ms);
         state.has_lost_database = true;
+        self.cluster_keys.record_data_loss(moment.node, is_on_new_machine);
         state.records_since_ms.clear();
 
         self.model.forget_removals(moment.node, RemovalKind::Departure);
@@ -77,6 +82,8 @@ impl MembershipCheck {
     }
 
     fn on_publish(&mut self, moment: Moment<'_>, view: &Arc<View>) -> Result<()> {
+        self.cluster_keys.check_view(moment, view)?;
+
         let previous = self.nodes.remove(&moment.node);
         if let Some(previous) = &previous {
             self.check_kept_members(moment, previous, view)?;
@@ -259,7 +266,10 @@ impl Check for MembershipCheck {
     fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Booted { view, disk } => self.on_boot(moment, view, *disk),
-            Observation::StepBegan(action) => self.model.record_step(moment, action),
+            Observation::StepBegan(action) => {
+                self.model.record_step(moment, action);
+                self.cluster_keys.record_step(moment, action);
+            }
             Observation::Published { after, .. } if has_written(after) => self.on_publish(moment, after)?,
             Observation::Issued(token) => self.on_issue(moment, token.issuer)?,
             _ => {}
@@ -283,6 +293,9 @@ impl Check for MembershipCheck {
                 for statement in statements.iter().filter(|it| it.word == StatementKind::Remove) {
                     self.on_removal(moment, RemovalKind::Expulsion, statement.clone())?;
                 }
+            }
+            (Call::ReplaceClusterKey(key), CallResult::Done) if self.samples.judges(events) => {
+                self.cluster_keys.record_replacement(moment.node, *key);
             }
             (_, CallResult::Left) if self.samples.judges(events) => self.on_departure(moment)?,
             _ => {}

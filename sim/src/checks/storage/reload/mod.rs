@@ -119,10 +119,11 @@ fn compare_derived(running: &View, loaded: &View) -> Result<()> {
         let [before, after] = views.map(|view| view.value(key.collection, &key.id));
         ensure!(before == after, "a restart would change the merged value of {}", describe_cell(key));
     }
-    // The fields of these indexes are private. `scim_copies`, the last one, keeps obsolete hints until a restart.
+    // The fields of these indexes are private. `user_conflicts`, the last one, keeps obsolete hints until a restart.
     compare("the index of merges", views, |view| {
-        format!("{:?}", view.merges).split("scim_copies").next().map(str::to_owned)
+        format!("{:?}", view.merges).split("user_conflicts").next().map(str::to_owned)
     })?;
+    compare("a suspended user", views, |view| view.users_with_conflicts("").map(|it| (it, view.user_conflicts(it))))?;
     compare("the index of settings", views, |view| [format!("{:?}", view.settings)])?;
     compare("a membership", views, |view| {
         running.nodes.keys().map(|node| (node, view.roster.is_member(*node), view.roster.is_removed(*node)))
