@@ -401,7 +401,7 @@ fn removal_by_hand_outlasts_the_mapping() {
         assert!(sign_in(cluster, 0, &["IT"]));
         cluster.expect_ok(0, membership(ADMINS, false));
 
-        for mappings in [&[][..], &["IT = admins"]] {
+        for mappings in [&[][..], &["IT = admins"], &["ITT = admins"], &["IT = admins"]] {
             save_mappings(cluster, section.clone(), mappings);
             assert!(!sign_in(cluster, 0, &["IT"]));
         }

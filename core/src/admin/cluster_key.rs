@@ -7,6 +7,7 @@ use crate::config::MAX_MEMBERS;
 use crate::crdt::NodeId;
 use crate::crypto::PublicPoint;
 use crate::crypto::keys::node_id;
+use crate::fault::{Invalid, Message};
 use crate::request::{Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{Roster, Statement, StatementKind, WriteKind, find_replacement};
 
@@ -85,24 +86,40 @@ impl Decision for ReplaceClusterKey {
 
     fn evaluate(&self, on: &Context<'_>) -> DecisionResult<KeyReplacement> {
         let own = on.state.identity.node;
-        let reject = |problem: &str| Err(Refusal::invalid("cluster", problem).into());
+        let refuse = |message: Message| Err(Invalid::with_message("cluster", message).into());
         let Some(old_key) = on.state.roster.key() else { return Err(no_cluster_key().into()) };
         let Some(new_key) = self.verify_new_key(on) else {
-            return reject("send 1 to 256 membership statements, all signed with the new cluster key");
+            return refuse(Message::new(
+                "new_cluster_key_statements_invalid",
+                "send 1 to 256 membership statements, all signed with the new cluster key",
+                &[],
+            ));
         };
 
         let mut statements: Vec<Statement> = on.state.stored_statements().collect();
         if new_key == *old_key {
-            return reject("this node already trusts that cluster key: unless it is the new one, enter that instead");
+            return refuse(Message::new(
+                "cluster_key_already_trusted",
+                "this node already trusts that cluster key: unless it is the new one, enter that instead",
+                &[],
+            ));
         }
         if find_replacement(&new_key, own, &statements, on.crypto).is_some() {
-            return reject("that cluster key has been replaced, and cannot be used again");
+            return refuse(Message::new(
+                "cluster_key_was_replaced",
+                "that cluster key has been replaced, and cannot be used again",
+                &[],
+            ));
         }
 
         statements.extend_from_slice(&self.0);
         let roster = Roster::from_statements(new_key, &statements, on.crypto);
         if !roster.is_member(own) {
-            return reject("the new cluster key has expelled this node, which can only rejoin with a new identity");
+            return refuse(Message::new(
+                "new_cluster_key_expelled_node",
+                "the new cluster key has expelled this node, which can only rejoin with a new identity",
+                &[],
+            ));
         }
         let is_undecided = |node: &NodeId| !roster.is_member(*node) && !roster.is_removed(*node);
         let undecided: Vec<NodeId> = on.state.roster.members().filter(is_undecided).collect();

@@ -89,7 +89,7 @@ fn convert_user(state: &View, user: &str, sub: Sub, accounts: &[(&str, String)],
     for (account, _) in accounts {
         for group in namesakes(state, account, user, sub) {
             let grantor = SectionName::Directory.to_string();
-            let grant = MembershipGrant { grantor, rule: GrantRule::SameName, basis: (*account).to_owned() };
+            let grant = MembershipGrant { grantor, rule: GrantRule::same_name(state), basis: (*account).to_owned() };
             origins.entry(group).or_default().push(grant);
         }
     }

@@ -8,7 +8,7 @@ use crate::config::Upstream;
 use crate::request::Change;
 use crate::state::{
     CellId, CollectionValue, Credential, GrantRule, Group, Membership, MembershipGrant, MembershipOrigin,
-    NameClaimant, Namespace, ScimMark, SectionName, Sub, UserMerge, View,
+    NameClaimant, Namespace, ScimMark, SectionName, StoredSection, Sub, UserMerge, View,
 };
 
 /// Separates the parts of a mark's ID. No name contains a control character.
@@ -86,14 +86,13 @@ impl<'a> MappedGroups<'a> {
         let mut changes = Vec::new();
         let mut wanted = Grants::new();
         for (grantor, grants) in reports {
-            for (group, own) in grants.iter().filter(|it| !removals.contains(&(grantor.clone(), it.0.as_str()))) {
+            for (group, own) in grants.iter().filter(|it| removals.iter().all(|(_, removed)| removed != it.0)) {
                 wanted.entry(group.clone()).or_default().extend(own.iter().take(MAX_GRANTS_PER_GRANTOR).cloned());
             }
 
-            let ended = removals.iter().filter(|(by, group)| {
-                by == grantor && !grants.contains_key(*group) && self.has_left_grantors_group(by, group, listing)
-            });
-            changes.extend(ended.map(|(by, group)| Change::remove::<ScimMark>(&self.removal_id(by, group))));
+            for (_, group) in removals.iter().filter(|(by, _)| by == grantor) {
+                changes.extend(self.update_removal(grantor, group, grants.contains_key(*group), listing));
+            }
         }
 
         let stored = self.state.possible_groups(self.user).filter(|group| self.state.get::<Group>(group).is_some());
@@ -116,13 +115,33 @@ impl<'a> MappedGroups<'a> {
         changes
     }
 
-    /// Whether a grantor that does not list the user shows that they have left its group, which ends an administrator's
-    /// removal. A mapping that was removed, or that no longer matches a renamed group, does not show that.
-    fn has_left_grantors_group(&self, grantor: &SectionName, group: &str, listing: Option<&Listing<'_>>) -> bool {
-        if let Some(listing) = listing.filter(|listing| listing.grantor == *grantor) {
-            return !listing.is_locked && (listing.managed.contains(group) || *grantor == SectionName::Directory);
-        }
+    /// Ends an administrator's removal once the user has left the grantor's group. A mapping that was edited, or that no
+    /// longer matches a renamed group, does not show that.
+    fn update_removal(
+        &self,
+        grantor: &SectionName,
+        group: &str,
+        is_listed: bool,
+        listing: Option<&Listing<'_>>,
+    ) -> Option<Change> {
+        let id = self.removal_id(grantor, group);
+        let Some(listing) = listing.filter(|listing| listing.grantor == *grantor) else {
+            return (!is_listed && self.has_left_source_group(group)).then(|| Change::remove::<ScimMark>(&id));
+        };
 
+        // A listing names only local groups, so the user must first have been listed under the present mappings.
+        let last_write = |collection, id: &str| {
+            self.state.cells.get(&CellId::new(collection, id))?.ops().iter().map(|op| op.hlc).max()
+        };
+        if last_write(StoredSection::COLLECTION, &grantor.to_string()) > last_write(ScimMark::COLLECTION, &id) {
+            return is_listed.then(|| Change::scim_mark(id));
+        }
+        let is_mapped = listing.managed.contains(group) || *grantor == SectionName::Directory;
+        (!is_listed && is_mapped && !listing.is_locked).then(|| Change::remove::<ScimMark>(&id))
+    }
+
+    /// Whether the present request removes the user from a source's group that is mapped to this one.
+    fn has_left_source_group(&self, group: &str) -> bool {
         let earlier = MappedGroups::new(self.before, self.user, self.sub).source_grants();
         let grants = earlier.and_then(|(_, mut grants)| grants.remove(group)).unwrap_or_default();
         grants.iter().any(|grant| !self.state.is_manual_member(self.user, self.sub, &grant.basis))
@@ -227,7 +246,7 @@ impl<'a> MappedGroups<'a> {
         format!("/removed/{}", user_hash(self.user, self.sub))
     }
 
-    /// The ID of the mark that keeps a grantor from restoring a membership that an administrator has removed.
+    /// The ID of the mark that keeps all mappings from restoring a removed membership, until this grantor ends it.
     pub fn removal_id(&self, grantor: &SectionName, group: &str) -> String {
         format!("{}{grantor}{SEPARATOR}{group}", self.removal_prefix())
     }
@@ -292,11 +311,15 @@ pub(crate) fn inherit_removals(state: &View, user: &str, merge: &UserMerge) -> V
         changes.push(Change::scim_mark(own.removal_id(&grantor, group)));
 
         let MembershipOrigin::Granted(grants) = own.origin(group) else { continue };
-        if grants.iter().any(|grant| grant.grantor == grantor.to_string()) {
+        if !grants.is_empty() {
             changes.push(Change::remove::<Membership>(&Membership::id(user, group)));
         }
     }
-    changes.extend((!changes.is_empty()).then(|| Change::scim_mark(ScimMark::withdrawal_id(merge.sub))));
+    // Twins share the mark, and writing it would make their merge stale again.
+    changes.extend(
+        (!changes.is_empty() && merge.sub != merge.duplicate_sub)
+            .then(|| Change::scim_mark(ScimMark::withdrawal_id(merge.sub))),
+    );
     changes
 }
 

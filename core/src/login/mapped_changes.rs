@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use super::group_grants::MappedGroups;
 use crate::request::Change;
 use crate::state::{
-    CollectionValue, Membership, Namespace, ScimMark, ScimRecord, SectionName, StoredSection, Sub, UpstreamIdentity,
-    View,
+    CollectionValue, Credential, Membership, Namespace, ScimMark, ScimRecord, SectionName, StoredSection, Sub,
+    UpstreamIdentity, View,
 };
 
 /// Adds what follows from group mappings to the changes of any request.
@@ -67,6 +67,10 @@ pub(crate) fn derive_mapped_changes(before: &View, changes: &[Change]) -> Vec<Ch
         let [old, new] = [before, &after].map(|state| state.group_mappings(section));
         let changed = old.iter().chain(new).filter(|mapping| !old.contains(mapping) || !new.contains(mapping));
         groups.extend(changed.map(|mapping| before.group_key(&mapping.group).to_owned()));
+    }
+    if after.lacks_directory_subtrees() && !before.lacks_directory_subtrees() {
+        let is_in_directory = |user: &&str| after.credential(user).is_some_and(Credential::is_in_directory);
+        users.extend(after.ids(Sub::COLLECTION, "").map(|id| &**id).filter(is_in_directory).map(str::to_owned));
     }
     users.extend(groups.iter().flat_map(|group| after.possible_members(group, "")).map(str::to_owned));
 

@@ -1,6 +1,10 @@
 //! Tests the users and groups that separated nodes created for one resource.
 
+use symbolon_core::request::Change;
+use symbolon_core::state::ScimMark;
+
 use super::*;
+use crate::common::cluster::Write;
 
 /// Creates one person as eva on the first node and as eve on the second, which then makes another change.
 fn twins(then: &dyn Fn(&mut Fixture, &str)) -> (Fixture, String) {
@@ -91,4 +95,16 @@ fn twin_groups_both_receive_a_removal() {
     let id = f.view().scim_ids(SOURCE, Groups)[0].to_owned();
     f.patch(Groups, &id, json!({ "members": [] })).unwrap();
     assert_eq!(f.view().groups_of("eva").count(), 0);
+}
+
+#[test]
+fn merged_twin_that_was_removed_from_a_mapped_group_suspends_no_user() {
+    let (mut f, _) = twins(&|_, _| ());
+    let sub = f.view().user("eve").unwrap().sub;
+    let user = &blake3::hash(format!("eve\u{1f}{sub}").as_bytes()).to_hex()[..24];
+    let marks = [format!("/removed/{user}scim.hr\u{1f}admins"), format!("/withdrawn/{sub}")];
+    f.cluster.ask(0, Write(marks.map(|id| Change::put(id, &ScimMark {}).unwrap()).into()));
+
+    merge_twins(&mut f);
+    assert!(f.view().is_active_user("eva") && f.view().overridden_mapped_groups("eva").contains(ADMINS));
 }

@@ -47,7 +47,9 @@ impl ExternalIdentity {
         let managed: BTreeSet<&str> = managed.map(|group| state.group_key(group)).collect_tree();
         // A group that has become a role group keeps the members that the directory added before.
         let is_kept = |group: &str| !managed.contains(group) && state.is_in_directory_namesake(user, sub, group);
-        self.directory_groups(state, upstream, is_kept).into_iter().for_each(|it| grant(it, GrantRule::SameName));
+        self.directory_groups(state, upstream, is_kept)
+            .into_iter()
+            .for_each(|it| grant(it, GrantRule::same_name(state)));
 
         let description = format!("From {}", upstream.name);
         Listing { grantor, grants, managed, description, is_locked: self.claims.is_empty() }

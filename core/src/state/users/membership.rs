@@ -16,7 +16,7 @@ use crate::crdt::{Dot, Hlc};
 use crate::fault::Invalid;
 use crate::state::{
     Collection, CollectionValue, Credential, Group, GroupMapping, Namespace, ScimFact, ScimLookup, ScimRecord,
-    SectionName, Sub, View, WriteVector,
+    SectionName, StoredSection, Sub, View, WriteVector,
 };
 use crate::time::Wall;
 
@@ -68,9 +68,19 @@ pub(crate) enum GrantRule {
     /// A mapping in a node's own configuration. Other nodes cannot tell whether it still exists.
     #[n(1)]
     LocalMapping,
-    /// A directory group has the same name.
+    /// A directory group in a mapped subtree has the same name.
     #[n(2)]
     SameName,
+    /// Likewise, but the subtree is in a node's own configuration.
+    #[n(3)]
+    LocalSameName,
+}
+
+impl GrantRule {
+    /// The rule by which this node's subtree mappings grant a group.
+    pub fn same_name(state: &View) -> GrantRule {
+        if state.is_overridden(&SectionName::Directory) { GrantRule::LocalSameName } else { GrantRule::SameName }
+    }
 }
 
 /// Why a user belongs to a group.
@@ -192,9 +202,18 @@ impl View {
             }),
             (SectionName::ScimSource(_), _) => false,
             (_, GrantRule::Mapping(id)) if mapping(id).is_none() => false,
+            (_, GrantRule::SameName) if self.lacks_directory_subtrees() => false,
             _ => self
                 .last_upstream_identity(&grant.basis)
                 .is_some_and(|link| !link.is_removed && link.user == user && link.sub == sub),
+        }
+    }
+
+    /// Whether the cluster's directory was removed, or maps no subtree.
+    pub(crate) fn lacks_directory_subtrees(&self) -> bool {
+        match self.section(&SectionName::Directory) {
+            Some(section) => section.settings.list("groups").iter().all(|item| item.contains(" = ")),
+            None => self.cell(StoredSection::COLLECTION, &SectionName::Directory.to_string()).is_some(),
         }
     }
 
@@ -234,7 +253,7 @@ impl View {
     /// Whether a user belongs to a group because the directory has one with the same name.
     pub(crate) fn is_in_directory_namesake(&self, user: &str, sub: Sub, group: &str) -> bool {
         let MembershipOrigin::Granted(grants) = self.membership_origin(user, sub, group) else { return false };
-        grants.iter().any(|grant| grant.rule == GrantRule::SameName)
+        grants.iter().any(|grant| matches!(grant.rule, GrantRule::SameName | GrantRule::LocalSameName))
     }
 
     /// When a member joined a group.

@@ -79,6 +79,8 @@ impl<'a> FormDescriber<'a> {
             "why" => about(name, text.why.let_in()),
             "link" => text.handed_out.title(name),
             "enrollment-link" => text.enrolment.create_link_for(name),
+            "merge" => text.duplicates.title(),
+            "separate" => text.duplicates.separate_now(),
             "offboard" => text.offboarding.title(name),
             "cancel-offboarding" => text.offboarding.cancel_title(name),
             "disable" => question.disable(name),

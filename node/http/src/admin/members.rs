@@ -21,6 +21,7 @@ use symbolon_core::admin::{
 use symbolon_core::admission;
 use symbolon_core::config::Config;
 use symbolon_core::crdt::NodeId;
+use symbolon_core::fault::Message;
 use symbolon_core::request::{Actor, Context, Decision, Receipt, WorkResults};
 use symbolon_core::state::{RejectedInvitee, Statement, StatementKind};
 
@@ -128,8 +129,12 @@ async fn replace_cluster_key(
     Json(statements): Json<Statements>,
 ) -> Result<axum::Json<Value>, ApiError> {
     if admin.0 != Actor::Operator {
-        let message = "the cluster key can only be replaced on the node's host: run `symbolon node rotate-key` there";
-        return Err(ApiError::new(403, "not_the_operator", message));
+        let message = Message::new(
+            "cluster_key_replacement_requires_operator",
+            "the cluster key can only be replaced on the node's host: run `symbolon node rotate-key` there",
+            &[],
+        );
+        return Err(ApiError::with_message(403, "not_the_operator", message));
     }
 
     // The operator continues on another member, which needs the new key's statements.

@@ -76,6 +76,7 @@ pub(super) async fn follow_cluster_key(handle: Handle, path: PathBuf, mut stop: 
     let mut known = handle.view().roster.key().copied();
     loop {
         tokio::select! {
+            biased;
             () = handle.wait_for_view(|view| view.roster.key().is_some_and(|key| Some(*key) != known)) => {}
             () = wait_for_stop(&mut stop) => return,
         }
