@@ -17,7 +17,9 @@ const KERBEROS_SETTINGS: [(&str, &str); 2] = [("kerberos_realm", "EXAMPLE.ORG"),
 
 fn save_directory(cluster: &mut Cluster, index: usize, values: &[(&str, &str)]) -> Result<(), String> {
     let values = [("people", "dc=example")].iter().chain(values);
-    let values = values.map(|(key, value)| ((*key).to_owned(), SettingValue::Text((*value).to_owned()))).collect();
+    let texts = values.map(|(key, value)| ((*key).to_owned(), SettingValue::Text((*value).to_owned())));
+    let subtree = ("groups".to_owned(), SettingValue::List(vec!["ou=groups,dc=example".into()]));
+    let values = texts.chain([subtree]).collect();
     let (section, settings) = (SectionName::Directory, SectionSettings { values, ..SectionSettings::default() });
     let based_on = cluster.nodes[index].view.section(&section).map(|current| current.settings.clone());
     let updates = vec![SectionUpdate { section, settings, logo: None, dark_logo: None, based_on }];
@@ -191,4 +193,16 @@ fn ticket_opens_a_kerberos_session_unless_the_user_is_disabled() {
 
     cluster.expect_ok(0, SetDisabled { name: "ada".into(), disabled: true });
     assert_eq!(log_in(&mut cluster, "ada@EXAMPLE.ORG", 2, ada).err(), Some(KerberosFault::Disabled));
+}
+
+#[test]
+fn removing_the_last_subtree_ends_its_memberships() {
+    let mut cluster = kerberos_cluster(1);
+    log_in(&mut cluster, "a@EXAMPLE.ORG", 1, directory_user("ada", &[], &["it"])).expect("a session");
+    assert!(cluster.view(0).is_member("ada", "it"));
+
+    let mut settings = cluster.view(0).section(&SectionName::Directory).unwrap().settings.clone();
+    settings.values.remove("groups");
+    cluster.expect_ok(0, SaveSettings::section(cluster.view(0), SectionName::Directory, settings));
+    assert!(!cluster.view(0).is_member("ada", "it"));
 }
