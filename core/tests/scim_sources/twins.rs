@@ -103,8 +103,9 @@ fn merged_twin_that_was_removed_from_a_mapped_group_suspends_no_user() {
     let sub = f.view().user("eve").unwrap().sub;
     let user = &blake3::hash(format!("eve\u{1f}{sub}").as_bytes()).to_hex()[..24];
     let marks = [format!("/removed/{user}scim.hr\u{1f}admins"), format!("/withdrawn/{sub}")];
-    f.cluster.ask(0, Write(marks.map(|id| Change::put(id, &ScimMark {}).unwrap()).into()));
+    f.ask(Write(marks.map(|id| Change::put(id, &ScimMark {}).unwrap()).into()));
 
     merge_twins(&mut f);
-    assert!(f.view().is_active_user("eva") && f.view().overridden_mapped_groups("eva").contains(ADMINS));
+    assert!(f.view().is_active_user("eva"));
+    assert!(f.view().overridden_mapped_groups("eva").contains(ADMINS));
 }
