@@ -8,6 +8,7 @@ use symbolon_core::admin::{
     ClientOptions, CreateClient, CreateClientWithOptions, DeleteClient, EditClient, RotateSecret, new_client,
 };
 use symbolon_core::fault::Invalid;
+use symbolon_core::oauth::{ClientRequest, Form, IssueToken};
 use symbolon_core::request::{Change, Refusal};
 use symbolon_core::state::{Client, RevocationMark};
 
@@ -357,5 +358,28 @@ fn concurrent_clients_with_one_id_do_not_share_secrets() {
         let current = node.view.client_secret("wiki").expect("one counts").current;
         assert_eq!(current, *Sha256::digest(second.as_bytes()), "that of the profile that counts");
         assert!([&first, &rotated].iter().all(|other| current != *Sha256::digest(other.as_bytes())));
+    }
+}
+
+#[test]
+fn concurrent_rotation_keeps_the_former_secret_only_if_both_sides_do() {
+    for (rotations, is_accepted) in [(1, true), (2, false)] {
+        let mut cluster = Cluster::with_nodes(2);
+        let created = cluster.expect_ok(0, CreateClient(shop_client()));
+        let (id, leaked) = (created.id, created.secret.expect("a secret"));
+        cluster.run_ms(5_000);
+
+        cluster.set_partitioned(0, 1, true);
+        for node in std::iter::repeat_n(0, rotations).chain([1]) {
+            cluster.expect_ok(node, RotateSecret { id: id.clone() });
+            cluster.run_ms(1_000);
+        }
+        cluster.heal(0, 1, 30_000);
+
+        let body = format!("grant_type=client_credentials&client_id={id}&client_secret={}", *leaked);
+        for node in 0..2 {
+            let request = ClientRequest::new(None, Form::parse(body.as_bytes()).expect("a form"));
+            assert_eq!(cluster.ask(node, IssueToken(request)).is_ok(), is_accepted);
+        }
     }
 }

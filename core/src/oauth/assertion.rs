@@ -86,7 +86,7 @@ impl<'a> Assertion<'a> {
     }
 
     fn is_signed_with_secret(&self, on: &Context<'_>) -> bool {
-        let known = on.state.client_secret(self.client());
+        let known = on.state.accepted_secrets(self.client());
         let shared = on.state.shared_secrets(self.client()).map(|shared| shared.texts.as_slice());
         let is_current = |secret: &&String| {
             bool::from(secret_matches(known, &Sha256::digest(secret.as_bytes()).into(), on.now.wall))

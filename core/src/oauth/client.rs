@@ -20,7 +20,7 @@ use super::sealed::DecryptCache;
 use super::{Form, OAuthError, form};
 use crate::config::MAX_ID_BYTES;
 use crate::request::{Context, EarlyExit};
-use crate::state::{AppProtocol, Client, ClientAuthMethod, ClientSecret, DataKey, REDEMPTION_BYTES};
+use crate::state::{AcceptedSecrets, AppProtocol, Client, ClientAuthMethod, DataKey, REDEMPTION_BYTES};
 use crate::time::Wall;
 
 /// The maximum size of an `Authorization` header, in bytes.
@@ -164,7 +164,7 @@ fn verify_credentials<'a>(
         Sha256::digest(secret.as_ref().map_or(&[][..], |forms| forms[form].as_bytes())).into()
     };
     let client = on.state.get::<Client>(&id);
-    let registered = on.state.client_secret(&id);
+    let registered = on.state.accepted_secrets(&id);
     let imported = on.state.imported_secret(&id);
     let presented = [hash(0), hash(1)].map(|hash| imported.map_or(hash, |imported| imported.resolve_hash(hash)));
     let matches = presented.map(|presented| secret_matches(registered, &presented, on.now.wall));
@@ -200,11 +200,11 @@ fn verify_credentials<'a>(
 }
 
 /// Whether this is the hash of a secret that is valid now.
-pub(crate) fn secret_matches(registered: Option<&ClientSecret>, presented: &[u8; 32], now: Wall) -> Choice {
+pub(crate) fn secret_matches(registered: Option<AcceptedSecrets<'_>>, presented: &[u8; 32], now: Wall) -> Choice {
     // Missing secrets are compared too, so that timing does not reveal whether the client has one.
     let placeholder = ([0; 32], Wall(0));
-    let current = registered.map_or(&placeholder.0, |secret| &secret.current);
-    let former = registered.and_then(|secret| secret.former.as_ref());
+    let current = registered.map_or(&placeholder.0, |secret| secret.current);
+    let former = registered.and_then(|secret| secret.former);
     let (former, until) = former.map_or((&placeholder.0, placeholder.1), |former| (&former.hash, former.until));
     hashes_match(current, presented) | (hashes_match(former, presented) & Choice::from(u8::from(now < until)))
 }

@@ -23,7 +23,7 @@ impl UpgradeSecret {
         let any_imported = view.ids(ImportedSecret::COLLECTION, "").next();
         let Some((id, secrets)) = any_imported.and_then(|_| request.secret_candidates()) else { return Vec::new() };
         let is_known = |secret: &Zeroizing<String>| {
-            bool::from(secret_matches(view.client_secret(&id), &Sha256::digest(secret.as_bytes()).into(), now))
+            bool::from(secret_matches(view.accepted_secrets(&id), &Sha256::digest(secret.as_bytes()).into(), now))
         };
         if foreign_hash(view, &id, now).is_none() || secrets.iter().any(is_known) {
             return Vec::new();
@@ -37,7 +37,7 @@ impl UpgradeSecret {
 /// The reference and the foreign hash of a client's imported secret, while that secret is valid.
 fn foreign_hash<'a>(view: &'a View, id: &str, now: Wall) -> Option<([u8; 32], &'a str)> {
     let ImportedSecret { reference, foreign, .. } = view.imported_secret(id)?;
-    let is_valid = bool::from(secret_matches(view.client_secret(id), reference, now));
+    let is_valid = bool::from(secret_matches(view.accepted_secrets(id), reference, now));
     foreign.as_deref().filter(|_| is_valid).map(|hash| (*reference, hash))
 }
 

@@ -164,7 +164,7 @@ impl Decision for Bind {
             }
             _ => {
                 let hash = Sha256::digest(self.password.as_bytes()).into();
-                if !bool::from(secret_matches(on.state.client_secret(app), &hash, on.now.wall)) {
+                if !bool::from(secret_matches(on.state.accepted_secrets(app), &hash, on.now.wall)) {
                     // The secret may have just been rotated on another node.
                     return Err(missing_data_error(on, DataKey::Client(app.clone()), BindFault::WrongSecret));
                 }
@@ -263,7 +263,7 @@ impl Binding {
         let client = view.app_using(AppProtocol::Ldap, app).filter(|client| client.creation == self.app_creation_id);
         let client = client.ok_or(BindFault::UnknownName)?;
         match &self.proof {
-            BindProof::Secret(hash) if secret_matches(view.client_secret(app), hash, now).into() => {}
+            BindProof::Secret(hash) if secret_matches(view.accepted_secrets(app), hash, now).into() => {}
             BindProof::Secret(_) => return Err(BindFault::WrongSecret),
             BindProof::AppPassword { user, password } => {
                 view.check_app_password(app, user, password, now).map_err(BindFault::AppPassword)?;

@@ -81,9 +81,20 @@ impl ClientSecret {
         self.replaced.as_ref().is_some_and(|replaced| replaced.contains(&other.fingerprint()))
     }
 
+    fn lists(&self, hash: &[u8; 32]) -> bool {
+        self.current == *hash || self.former.as_ref().is_some_and(|former| former.hash == *hash)
+    }
+
     fn fingerprint(&self) -> u64 {
         u64::from_be_bytes(std::array::from_fn(|at| self.current[at]))
     }
+}
+
+/// The result of [`View::accepted_secrets`].
+#[derive(Clone, Copy)]
+pub(crate) struct AcceptedSecrets<'a> {
+    pub current: &'a [u8; 32],
+    pub former: Option<&'a PreviousSecret>,
 }
 
 /// The hash of a secret that was replaced.
@@ -122,6 +133,18 @@ impl View {
         // If two nodes got the same forms in opposite orders, each value has replaced the other.
         self.latest_matching(id, |secret: &ClientSecret| is_own(secret) && !is_replaced(secret))
             .or_else(|| self.latest_matching(id, is_own))
+    }
+
+    /// The secrets with which a client authenticates. The former one counts only if no concurrent rotation has ended it.
+    pub(crate) fn accepted_secrets(&self, id: &str) -> Option<AcceptedSecrets<'_>> {
+        let secret = self.client_secret(id)?;
+        let is_kept = |former: &&PreviousSecret| {
+            let siblings = self.cell(ClientSecret::COLLECTION, id).into_iter().flat_map(|cell| cell.siblings());
+            let values = siblings.filter_map(|sibling| sibling.value.read::<ClientSecret>());
+            let mut rivals = values.filter(|other| other.creation == secret.creation && !secret.has_replaced(other));
+            rivals.all(|other| other.lists(&former.hash))
+        };
+        Some(AcceptedSecrets { current: &secret.current, former: secret.former.as_ref().filter(is_kept) })
     }
 
     /// The secrets in clear of a client that authenticates with `client_secret_jwt`: those that belong to [`View::client_secret`].

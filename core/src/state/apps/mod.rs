@@ -44,6 +44,7 @@ pub use claim_mapping::{ClaimMapping, ClaimSource, ClaimTarget, ClaimType, MAX_C
 pub(super) use client::Bundle;
 pub(crate) use client::{AppField, Protocols, SetBy};
 pub use client::{Client, MAX_ACCESS_TTL_S};
+pub(crate) use client_auth::AcceptedSecrets;
 pub use client_auth::{ClientAuthMethod, ClientSecret, PreviousSecret, SharedSecrets};
 pub use consent::Consent;
 pub(crate) use deleted_app::FinalProvisioning;
