@@ -91,6 +91,17 @@ fn replaced_key_is_never_trusted_again() {
 }
 
 #[test]
+fn key_that_another_member_has_replaced_is_refused() {
+    let mut world = World::of(2);
+    let keys = [new_key(50), new_key(51)];
+    for key in &keys {
+        assert_eq!(replace(&mut world, 0, &**key, &[0, 1], &[]), Ok(KeyReplacement::Replaced));
+    }
+    assert!(replace(&mut world, 1, &*keys[0], &[1], &[]).is_err());
+    assert_eq!(replace(&mut world, 1, &*keys[1], &[1], &[]), Ok(KeyReplacement::Replaced));
+}
+
+#[test]
 fn node_restored_from_an_earlier_backup_trusts_the_latest_key() {
     let mut world = World::of(2);
     let backup = world.cluster.nodes[0].disk.clone();
@@ -107,6 +118,18 @@ fn node_restored_from_an_earlier_backup_trusts_the_latest_key() {
     world.cluster.run_ms(20_000);
     assert_eq!(trusted_key(&world, 0), keys[1].public());
     assert_eq!(world.members(0), ids(&world, &[0, 1]));
+}
+
+#[test]
+fn unfinished_replacement_is_still_reported_after_500_days() {
+    let mut world = World::of(2);
+    assert_eq!(replace(&mut world, 0, &*new_key(50), &[0, 1], &[]), Ok(KeyReplacement::Replaced));
+
+    for _ in 0..25 {
+        world.cluster.elapsed_ms += 20 * 24 * 3_600_000;
+        world.cluster.run_ms(60_000);
+    }
+    assert_eq!(Vec::from_iter(world.cluster.view(0).members_with_other_cluster_key()), [world.id(1)]);
 }
 
 #[test]

@@ -104,16 +104,21 @@ impl Decision for ReplaceClusterKey {
                 &[],
             ));
         }
-        if find_replacement(&new_key, own, &statements, on.crypto).is_some() {
+
+        statements.extend_from_slice(&self.0);
+        let roster = Roster::from_statements(new_key, &statements, on.crypto);
+        // A node that joined after a replacement has made none. A node that the key does not admit cannot block it.
+        if roster
+            .members()
+            .chain([own])
+            .any(|node| find_replacement(&new_key, node, &statements, on.crypto).is_some())
+        {
             return refuse(Message::new(
                 "cluster_key_was_replaced",
                 "that cluster key has been replaced, and cannot be used again",
                 &[],
             ));
         }
-
-        statements.extend_from_slice(&self.0);
-        let roster = Roster::from_statements(new_key, &statements, on.crypto);
         if !roster.is_member(own) {
             return refuse(Message::new(
                 "new_cluster_key_expelled_node",

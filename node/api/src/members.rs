@@ -51,6 +51,9 @@ pub struct Member {
     pub brought_in_by: BTreeSet<String>,
     /// Whether its membership is signed with the cluster key.
     pub by_cluster_key: bool,
+    /// Whether it trusts another cluster key than the responding node, because a replacement is unfinished.
+    #[serde(default)]
+    pub has_other_cluster_key: bool,
     /// The date of its latest admission, in Unix milliseconds. It outlasts any renewal with an earlier date.
     pub admitted_at_ms: Option<u64>,
 }

@@ -23,6 +23,8 @@ fn replaced_key_controls_no_member_and_new_nodes_join_under_the_new_key() {
     let new_key = created["cluster_key"].as_str().unwrap().to_owned();
     cluster.wait_until("n1 reports the mismatch", |cluster| has_key_mismatch(cluster, "n1"));
     assert!(!cluster.run_with_key("n2", &["node", "rotate-key", "--existing"]).status.success());
+    let early = cluster.run_with_key("n1", &["node", "expel", "n3", "--compromised"]);
+    assert!(stderr_text(&early).contains("trusts another cluster key"), "{early:?}");
 
     let old_key = std::mem::replace(&mut cluster.key, new_key);
     let adopted = cluster.run_with_key("n2", &["node", "rotate-key", "--existing"]);

@@ -8,6 +8,7 @@ use std::time::Duration;
 use crate::compact::CollectTree;
 use crate::config::{Config, INVITATION_TTL};
 use crate::crdt::NodeId;
+use crate::crypto::keys::node_id;
 use crate::crypto::{Crypto, PublicPoint};
 use crate::replica::{Fact, Replica, Table};
 use crate::state::{
@@ -304,7 +305,13 @@ impl Replica {
             self.sign_statement(StatementKind::Admit, node, invitation);
         }
         let latest = self.clock.wall().after(RENEWAL_MARGIN);
-        let counts = |id: &EntryId| roster.has_statement(id.id);
+        // A restored node needs its key replacement from its peers, however long ago that was.
+        let head = self.journal.head();
+        let is_replacement = |id: &EntryId| {
+            let statement = head.entries.get(id).and_then(|value| Statement::from_entry(id.id, value));
+            statement.is_some_and(|it| it.word == StatementKind::ReplaceKey && node_id(&it.author) == own.0)
+        };
+        let counts = |id: &EntryId| roster.has_statement(id.id) || is_replacement(id);
         let expiring = self.journal.head().entries.range(statement_id_range());
         let expiring = expiring.filter(|(id, expiry)| *expiry < latest && counts(id));
         let expiring: Vec<EntryId> = expiring.map(|(id, _)| *id).collect();

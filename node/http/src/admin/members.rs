@@ -203,6 +203,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         admissions(node).map(author).collect::<BTreeSet<_>>()
     };
     let own = view.identity.node;
+    let with_other_key: BTreeSet<NodeId> = view.members_with_other_cluster_key().collect();
     let member = |node: NodeId| Member {
         node_id: node.to_string(),
         name: name(node),
@@ -213,6 +214,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         listed: Some(admission::is_listed(&view, node, app.now())),
         brought_in_by: inviters(node),
         by_cluster_key: roster.is_admitted_by_cluster_key(node),
+        has_other_cluster_key: with_other_key.contains(&node),
         admitted_at_ms: admissions(node).map(|signed| signed.made.0).max(),
     };
     let removals = roster.cluster_key_statements().filter(|(_, signed)| signed.word == StatementKind::Remove);

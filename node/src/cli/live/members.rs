@@ -342,6 +342,15 @@ async fn expel_nodes(
     let local = keep::local_member(node, &known).await;
     kept.extend(local.filter(|member| !is_in(member, &kept) && !is_in(member, &leaving)));
     keep::check_choice(&known, &kept, &leaving)?;
+    // Such a member would ignore the expulsion, and pass the new wrapping key to the compromised node.
+    let is_behind = |member: &&Member| compromised && member.has_other_cluster_key && !is_in(member, &leaving);
+    if let Some(member) = known.members.iter().find(is_behind) {
+        return Err(Failure::Failed(format!(
+            "{} trusts another cluster key: first run `symbolon node rotate-key --existing` on every member that lacks \
+             the new key, or expel that member too",
+            describe_member(member)
+        )));
+    }
     if !kept.is_empty() && is_unconfirmed(node).await {
         eprintln!(
             "symbolon: warning: this node's database is unconfirmed, so --keep can readmit a node that was expelled \
