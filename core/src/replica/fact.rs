@@ -23,6 +23,11 @@ pub enum Fact {
         /// The number of cells in the store.
         cells: usize,
     },
+    /// The memberships and merges of an earlier release were converted in memory.
+    Converted {
+        /// The changes that the next commit stores.
+        changes: usize,
+    },
     /// A caller changed replicated state.
     Changed {
         /// By whom.

@@ -3,7 +3,7 @@
 
 use crate::admin::merged_users::convert_merges;
 use crate::login::former_origins::convert_origins;
-use crate::replica::Replica;
+use crate::replica::{Fact, Replica};
 use crate::state::Value;
 
 impl Replica {
@@ -22,10 +22,15 @@ impl Replica {
         if self.recovery.recovery_mark().is_some() {
             return;
         }
+        let mut changes = 0;
         for convert in [convert_origins, convert_merges] {
             for change in convert(self.journal.head()) {
                 self.apply_change(change, &mut Default::default());
+                changes += 1;
             }
+        }
+        if changes > 0 {
+            self.note(Fact::Converted { changes });
         }
     }
 }

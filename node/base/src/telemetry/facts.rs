@@ -106,6 +106,7 @@ impl EventLogger {
     /// Logs one fact, and counts it if it has a counter.
     pub fn log_event(&self, fact: &Fact) {
         match fact {
+            Fact::Converted { changes } => info!(changes, "conversion step 3 of 3: storing the converted data"),
             Fact::Booted { incarnation, cells } => info!(incarnation = incarnation.0, cells, "booted"),
             Fact::Changed { actor, request, subject, request_id } => {
                 self.log_change(actor, request, subject, request_id.as_deref());

@@ -25,7 +25,7 @@ impl Recorder {
         let kind = match fact {
             // Other entries already cover these facts: starts, failed rounds and refused messages.
             Fact::Booted { .. } | Fact::Isolated { .. } | Fact::PeerLost { .. } | Fact::PeerBack { .. } => return,
-            Fact::CredentialsChanged { .. } => return,
+            Fact::CredentialsChanged { .. } | Fact::Converted { .. } => return,
             Fact::Changed { request, .. } => return self.record_change(node, request),
             Fact::Merged { from, cells, full } => {
                 let what = format!("merge {cells} {}", plural(*cells, "change", "changes"));

@@ -79,6 +79,7 @@ pub(super) fn migrate(
     from: EarlierVersion,
     points: &FaultPoints,
 ) -> Result<(), StoreError> {
+    tracing::info!("conversion step 1 of 3: copying the database");
     let kept = replace_database(path, peers, former, from, points)
         .map_err(|problem| StoreError::Former { path: path.to_owned(), problem: problem.to_string() })?;
     tracing::info!(
@@ -86,6 +87,7 @@ pub(super) fn migrate(
         "converted the database from store version {} to {STORE_VERSION}; delete the old file after the upgrade",
         from as u32
     );
+    tracing::info!("conversion step 2 of 3: loading and converting revocations, memberships and merges");
     Ok(())
 }
 
