@@ -8,7 +8,8 @@ use symbolon_core::admin::apply::{self, ApplyRun, DesiredObject, Plan};
 use symbolon_core::admin::scim::{CreateScimResource, MemberEdit, ScimInput};
 use symbolon_core::admin::*;
 use symbolon_core::login::{LinkUpstream, LogInFromUpstream, Session, UnlinkUpstream, session};
-use symbolon_core::request::{Actor, Change, Refusal, UserDenial};
+use symbolon_core::replica::Fact;
+use symbolon_core::request::{Actor, Change, Context, Refusal, UserDenial};
 use symbolon_core::state::{
     CollectionValue, Membership, Namespace, ObjectKind, ScimMark, SectionName, SectionSettings, SettingValue,
     TokenDenial, TokenGrant, TokenRole, UpstreamIdentity,
@@ -128,7 +129,7 @@ fn sign_in_without_the_providers_group_keeps_only_what_the_source_grants() {
 }
 
 #[test]
-fn removal_by_hand_lasts_until_the_grantor_or_an_administrator_grants_again() {
+fn removal_by_hand_lasts_until_an_administrator_adds_the_user_again() {
     for section in [provider(), source()] {
         let cluster = &mut cluster_with_eva(1);
         save_mappings(cluster, section.clone(), &["IT = admins"]);
@@ -142,12 +143,11 @@ fn removal_by_hand_lasts_until_the_grantor_or_an_administrator_grants_again() {
             cluster.expect_ok(0, membership("IT", is_listed));
             sign_in(cluster, 0, if is_listed { &["IT"] } else { &[] })
         };
-        assert!(!list(cluster, false) && list(cluster, true));
-        cluster.expect_ok(0, membership(ADMINS, false));
+        assert!(!list(cluster, false) && !list(cluster, true));
         cluster.expect_ok(0, membership(ADMINS, true));
         assert!(cluster.view(0).overridden_mapped_groups("eva").is_empty());
         assert!(list(cluster, true));
-        assert_eq!(list(cluster, false), section == source(), "only a provider ends a manual membership");
+        assert!(!list(cluster, false), "the grantor decides again");
     }
 }
 
@@ -252,6 +252,8 @@ fn former_origins_become_grants_and_keep_the_members_invitations() {
 
     cluster.reboot(0);
     cluster.run_ms(5_000);
+    let reports = cluster.nodes[0].facts.iter().filter(|fact| matches!(fact, Fact::Converted { .. }));
+    assert_eq!(reports.count(), 1);
     let view = cluster.view(0);
     assert_eq!(Vec::from_iter(view.groups_of("eva")), ["IT", ADMINS, "staff"]);
     assert!(view.ids(ScimMark::COLLECTION, "").all(|id| !id.starts_with("/origin/")));
@@ -308,6 +310,30 @@ fn unlinking_an_account_withdraws_only_what_its_provider_granted() {
         assert_eq!(cluster.view(0).is_admin("eva"), remains, "{other_basis}");
         cluster.run_ms(10_000);
         assert_eq!(cluster.view(0).is_admin("eva"), remains, "{other_basis}");
+    }
+}
+
+#[test]
+fn unlinked_account_does_not_escape_its_users_removal() {
+    for is_removed in [false, true] {
+        let cluster = &mut cluster_with_eva(1);
+        save_mappings(cluster, provider(), &["IT = admins"]);
+        cluster.expect_ok(0, RemoveSettings { section: source() });
+        let who = || work_identity("e1", &json!({ "preferred_username": "other", "groups": ["IT"] }));
+        cluster.expect_ok(0, LinkUpstream { who: who(), session: session_of_eva(cluster) });
+        assert!(sign_in(cluster, 0, &["IT"]));
+        if is_removed {
+            cluster.expect_ok(0, membership(ADMINS, false));
+        }
+
+        unlink(cluster);
+        if is_removed {
+            let open = |on: &Context<'_>| session::issue_session(on, USER, on.state.user(USER)?.sub, &["pwd"]);
+            let session = cluster.read(0, open).expect("a user").1;
+            assert!(cluster.ask(0, LinkUpstream { who: who(), session }).is_err());
+        }
+        assert_eq!(cluster.ask(0, LogInFromUpstream(who())).is_err(), is_removed);
+        assert_eq!(cluster.view(0).is_active_user("other"), !is_removed);
     }
 }
 
@@ -474,4 +500,55 @@ fn duplicate_that_is_enabled_again_has_left_its_source_groups() {
     cluster.expect_ok(0, SetDisabled { name: "eva".into(), disabled: false });
     let view = cluster.view(0);
     assert!(view.groups_of("eva").next().is_none() && view.is_admin("ada") && view.is_active_user("ada"));
+}
+
+/// Separated nodes create the administrators e1 and e2 for one account. `meanwhile` runs before they meet.
+fn cluster_with_twins(meanwhile: impl Fn(&mut Cluster)) -> Cluster {
+    let mut cluster = cluster_with_eva(2);
+    cluster.expect_ok(0, RemoveSettings { section: source() });
+    save_mappings(&mut cluster, provider(), &["IT = admins"]);
+    cluster.run_ms(2_000);
+
+    cluster.set_partitioned(0, 1, true);
+    cluster.run_ms(30_000);
+    for (node, name) in ["e1", "e2"].into_iter().enumerate() {
+        let who = work_identity("twin", &json!({ "preferred_username": name, "groups": ["IT"] }));
+        cluster.expect_ok(node, LogInFromUpstream(who));
+        assert!(cluster.view(node).is_admin(name));
+    }
+    meanwhile(&mut cluster);
+    cluster.heal(0, 1, 30_000);
+    assert!(cluster.view(0).is_suspended_user("e1"));
+    cluster
+}
+
+fn sign_in_as_twin(cluster: &mut Cluster) -> bool {
+    cluster.expect_ok(0, LogInFromUpstream(work_identity("twin", &json!({ "groups": ["IT"] }))));
+    cluster.view(0).is_admin("e1")
+}
+
+#[test]
+fn merge_of_twins_revives_no_session_or_granted_role() {
+    let earlier = std::cell::OnceCell::new();
+    let cluster = &mut cluster_with_twins(|cluster| {
+        let open = |on: &Context<'_>| session::issue_session(on, "e1", on.state.user("e1")?.sub, &["pwd"]);
+        earlier.get_or_init(|| cluster.read(0, open).expect("a user").1);
+    });
+    assert!(cluster.view(0).suspension("e1").is_some_and(|message| message.text.contains("e2")));
+
+    cluster.expect_ok(0, MergeUsers { user: "e1".into(), duplicate: "e2".into() });
+    assert!(cluster.view(0).is_active_user("e1") && !cluster.view(0).is_admin("e1"));
+    let session = earlier.into_inner().expect("a session");
+    assert!(cluster.ask(0, LinkUpstream { who: work_identity("second", &json!({})), session }).is_err());
+    assert!(sign_in_as_twin(cluster));
+}
+
+#[test]
+fn removal_of_a_twin_outlasts_its_deletion() {
+    let cluster = &mut cluster_with_twins(|cluster| {
+        cluster.expect_ok(1, SetMembership { user: "e2".into(), group: ADMINS.into(), belongs: false });
+    });
+    cluster.expect_ok(0, DeleteUser { name: "e2".into() });
+    cluster.expect_ok(0, SetDisabled { name: "e1".into(), disabled: false });
+    assert!(!cluster.view(0).is_admin("e1") && !sign_in_as_twin(cluster));
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use symbolon_core::admin::{EditClient, RecheckOnBehalfOf, SaveSettings, SectionUpdate, SetDisabled};
+use symbolon_core::admin::{EditClient, RecheckOnBehalfOf, SaveSettings, SectionUpdate, SetDisabled, SetMembership};
 use symbolon_core::config::{KERBEROS_REPLAY_TTL, MAX_KERBEROS_TOKEN_BYTES, MAX_PRINCIPAL_BYTES, Upstream};
 use symbolon_core::login::*;
 use symbolon_core::request::{Actor, DirectoryResponse, Refusal};
@@ -193,6 +193,18 @@ fn ticket_opens_a_kerberos_session_unless_the_user_is_disabled() {
 
     cluster.expect_ok(0, SetDisabled { name: "ada".into(), disabled: true });
     assert_eq!(log_in(&mut cluster, "ada@EXAMPLE.ORG", 2, ada).err(), Some(KerberosFault::Disabled));
+}
+
+#[test]
+fn subtree_does_not_restore_a_removed_manual_member() {
+    let mut cluster = kerberos_cluster(1);
+    log_in(&mut cluster, "a@EXAMPLE.ORG", 1, directory_user("ada", &[], &["it"])).expect("a session");
+    for belongs in [false, true, false] {
+        cluster.expect_ok(0, SetMembership { user: "ada".into(), group: "it".into(), belongs });
+    }
+
+    log_in(&mut cluster, "a@EXAMPLE.ORG", 2, directory_user("ada", &[], &["it"])).expect("a session");
+    assert!(!cluster.view(0).is_member("ada", "it"));
 }
 
 #[test]

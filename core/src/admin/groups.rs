@@ -9,7 +9,7 @@ use super::apply_patch;
 use crate::compact::CollectTree;
 use crate::fault::Message;
 use crate::login::exposure;
-use crate::login::group_grants::record_manual_change;
+use crate::login::group_grants::{add_member, remove_member};
 use crate::request::{
     AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation, SideEffect, SubjectParts,
 };
@@ -260,12 +260,9 @@ impl Decision for SetMembership {
                 return Ok(((), vec![Change::remove::<Membership>(&id)]));
             }
             (false, false) => Vec::new(),
-            (false, true) => vec![Change::put(id, &Membership::manual(user.sub))?],
-            (true, false) => vec![Change::remove::<Membership>(&id)],
+            (false, true) => add_member(on.state, &self.user, user.sub, &self.group)?,
+            (true, false) => remove_member(on.state, &self.user, user.sub, &self.group),
         };
-        if !changes.is_empty() {
-            changes.extend(record_manual_change(on.state, &self.user, user.sub, &self.group, self.belongs));
-        }
         if self.belongs && !changes.is_empty() {
             if is_withheld {
                 let consequence = Message::new(

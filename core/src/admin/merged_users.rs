@@ -32,8 +32,9 @@ pub(super) fn inherit_restrictions(state: &View, user: &str, merge: &UserMerge) 
         changes.push(Change::put(user, &OffboardingSchedule { sub: merge.sub, ..schedule.clone() })?);
     }
 
-    if has_unseen_withdrawal(state, merge) {
-        changes.extend(inherit_removals(state, user, merge));
+    // A converted removal has no withdrawal mark.
+    if merge.is_new() || has_unseen_withdrawal(state, merge) {
+        changes.extend(inherit_removals(state, user, merge.sub, merge.duplicate_sub));
     }
     Ok(changes)
 }
@@ -44,7 +45,7 @@ fn has_unseen_withdrawal(state: &View, merge: &UserMerge) -> bool {
 
 /// The changes that end the memberships that a provider or the directory has granted. The user's next sign-in or recheck
 /// restores those that still apply.
-fn withdraw_account_grants(state: &View, user: &str, sub: Sub) -> Vec<Change> {
+pub(super) fn withdraw_account_grants(state: &View, user: &str, sub: Sub) -> Vec<Change> {
     let is_granted = |group: &&str| match state.membership_origin(user, sub, group) {
         MembershipOrigin::Manual => false,
         MembershipOrigin::Granted(grants) => !grants.is_empty() && !grants.iter().any(|grant| grant.is_by_source()),
@@ -96,6 +97,8 @@ pub(super) fn resolve_conflicts(state: &View, user: &str, sub: Sub) -> Result<Ve
     }
 
     if conflicts.contains(&UserConflict::DeletedTwin) {
+        changes.extend(inherit_removals(state, user, sub, sub));
+        changes.extend(withdraw_account_grants(state, user, sub));
         changes.extend(replace_deleted_twins(state, user, sub)?);
     }
     Ok(changes)
@@ -135,6 +138,14 @@ fn replace_deleted_twins(state: &View, user: &str, sub: Sub) -> Result<Vec<Chang
     }
     changes.extend(state.is_deleted_subject(sub).then(|| Change::remove::<SubjectOwner>(&sub.to_string())));
     Ok(changes)
+}
+
+impl View {
+    /// Explains why a user is suspended. `None` if they are not.
+    pub fn suspension(&self, user: &str) -> Option<Message> {
+        let conflict = self.user_conflicts(user).pop_first().filter(|_| !self.is_denied(status::USERS, user))?;
+        Some(conflict.describe(self, user))
+    }
 }
 
 impl UserConflict {

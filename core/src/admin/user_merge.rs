@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 use super::duplicates::{check_different, subject_of};
-use super::merged_users::{inherit_restrictions, record_merge};
+use super::merged_users::{inherit_restrictions, record_merge, withdraw_account_grants};
 use super::roles::check_administrator_remains;
 use super::{SetDisabled, scim};
 use crate::compact::CollectTree;
@@ -200,6 +200,11 @@ impl MergeUsers {
         let mut merge = UserMerge::new(sub, duplicate, subject_of(state, duplicate)?);
         let mut changes = inherit_restrictions(state, user, &merge)?;
         changes.extend(self.inherit_disabling(before, on)?);
+        // The twin may have been signed out, or may have lost groups, on behalf of both.
+        if before.user_conflicts(user).contains(&UserConflict::Twin(duplicate.to_owned())) {
+            changes.extend(Change::revoke(Revocation::User(user), state));
+            changes.extend(withdraw_account_grants(state, user, sub));
+        }
 
         // The user also takes over the duplicate's earlier merges, which other nodes may still lack.
         let earlier_merges = before.merges_into(duplicate, merge.duplicate_sub).into_iter();

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::group_grants::{Grants, MappedGroups, user_hash};
+use super::group_grants::{Grants, MappedGroups, removal_id};
 use crate::codec;
 use crate::compact::CollectTree;
 use crate::request::Change;
@@ -64,17 +64,17 @@ fn linked_accounts(state: &View) -> Accounts<'_> {
 }
 
 fn convert_user(state: &View, user: &str, sub: Sub, accounts: &[(&str, String)], changes: &mut Vec<Change>) {
-    let groups = MappedGroups::new(state, user, sub);
     // A group without a valid grant still gets an entry, so that its membership ends.
     let mut origins = Grants::new();
 
-    let prefix = format!("{ORIGIN_PREFIX}{}", user_hash(user, sub));
+    let user_hash = blake3::hash(format!("{user}{SEPARATOR}{sub}").as_bytes()).to_hex();
+    let prefix = format!("{ORIGIN_PREFIX}{}", &user_hash[..24]);
     for id in ids_with_prefix::<ScimMark>(state, prefix.clone()) {
         let [grantor, tag, group] = Vec::from_iter(id[prefix.len()..].split(SEPARATOR))[..] else { continue };
         let Some(section) = SectionName::parse(grantor) else { continue };
         let rule = match tag {
             "removed" => {
-                changes.push(Change::scim_mark(groups.removal_id(&section, group)));
+                changes.push(Change::scim_mark(removal_id(sub, group)));
                 continue;
             }
             "local" => Some(GrantRule::LocalMapping),
@@ -95,7 +95,7 @@ fn convert_user(state: &View, user: &str, sub: Sub, accounts: &[(&str, String)],
     }
 
     if let Some(record) = state.scim_record(Namespace::Users, user) {
-        let mut by_source = groups.source_grants().map(|(_, grants)| grants).unwrap_or_default();
+        let mut by_source = MappedGroups::new(state, user, sub).source_grants();
         for group in state.scim_marks(ScimFact::Granted, &record.source, &record.id) {
             origins.entry(group.to_owned()).or_default().extend(by_source.remove(group).into_iter().flatten());
         }

@@ -1,18 +1,20 @@
 //! Writes the memberships that providers, the directory and SCIM sources grant, and records the mapped memberships that
 //! an administrator has removed. Each of these *grantors* is named after its settings section.
+//!
+//! Only an administrator ends such a removal. A grantor that stops listing the user does not, because a renamed group, a
+//! mistyped mapping or a second account looks the same.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::compact::CollectTree;
 use crate::config::Upstream;
+use crate::fault::Invalid;
 use crate::request::Change;
 use crate::state::{
     CellId, CollectionValue, Credential, GrantRule, Group, Membership, MembershipGrant, MembershipOrigin,
-    NameClaimant, Namespace, ScimMark, SectionName, StoredSection, Sub, UserMerge, View,
+    NameClaimant, Namespace, ScimMark, ScimRecord, SectionName, Sub, View,
 };
 
-/// Separates the parts of a mark's ID. No name contains a control character.
-const SEPARATOR: char = '\u{1f}';
 /// The most grants of one grantor that a membership records. The others count again at the next synchronization.
 const MAX_GRANTS_PER_GRANTOR: usize = 8;
 
@@ -27,8 +29,6 @@ pub(super) struct Listing<'a> {
     pub managed: BTreeSet<&'a str>,
     /// The description of the groups that have to be created.
     pub description: String,
-    /// A locked account has no claims, which does not show that it has left a group.
-    pub is_locked: bool,
 }
 
 /// The mapped groups of one user.
@@ -54,9 +54,9 @@ pub(super) fn is_usable_group(state: &View, name: &str, claimant: NameClaimant<'
     state.get::<Group>(name).is_some() || state.claim_name(Namespace::Groups, name, claimant).is_ok()
 }
 
-/// Names a user in the IDs of marks. Hashing bounds their length, and keeps personal data out of them.
-pub(super) fn user_hash(user: &str, sub: Sub) -> String {
-    blake3::hash(format!("{user}{SEPARATOR}{sub}").as_bytes()).to_hex()[..24].to_owned()
+/// The ID of the mark that keeps all mappings from restoring a removed membership. Twins share it.
+pub(super) fn removal_id(sub: Sub, group: &str) -> String {
+    format!("/removed/{sub}/{group}")
 }
 
 impl<'a> MappedGroups<'a> {
@@ -77,22 +77,13 @@ impl<'a> MappedGroups<'a> {
     /// The changes that bring all of the user's grants up to date. Those of a SCIM source follow from the state, and
     /// those of a provider or the directory from its listing.
     pub fn set_grants(&self, listing: Option<&Listing<'_>>) -> Vec<Change> {
-        let (source, by_source) = self.source_grants().unzip();
-        let by_source = by_source.unwrap_or_default();
-        let mut reports = Vec::from_iter(source.as_ref().map(|source| (source, &by_source)));
-        reports.extend(listing.map(|listing| (&listing.grantor, &listing.grants)));
-
-        let removals = self.removals();
+        let by_source = self.source_grants();
+        let removals = self.state.removed_groups(self.sub);
         let mut changes = Vec::new();
         let mut wanted = Grants::new();
-        for (grantor, grants) in reports {
-            for (group, own) in grants.iter().filter(|it| removals.iter().all(|(_, removed)| removed != it.0)) {
-                wanted.entry(group.clone()).or_default().extend(own.iter().take(MAX_GRANTS_PER_GRANTOR).cloned());
-            }
-
-            for (_, group) in removals.iter().filter(|(by, _)| by == grantor) {
-                changes.extend(self.update_removal(grantor, group, grants.contains_key(*group), listing));
-            }
+        let reported = by_source.iter().chain(listing.into_iter().flat_map(|listing| &listing.grants));
+        for (group, own) in reported.filter(|(group, _)| !removals.contains(group.as_str())) {
+            wanted.entry(group.clone()).or_default().extend(own.iter().take(MAX_GRANTS_PER_GRANTOR).cloned());
         }
 
         let stored = self.state.possible_groups(self.user).filter(|group| self.state.get::<Group>(group).is_some());
@@ -113,38 +104,6 @@ impl<'a> MappedGroups<'a> {
         }
         changes.extend(is_withdrawn.then(|| Change::scim_mark(ScimMark::withdrawal_id(self.sub))));
         changes
-    }
-
-    /// Ends an administrator's removal once the user has left the grantor's group. A mapping that was edited, or that no
-    /// longer matches a renamed group, does not show that.
-    fn update_removal(
-        &self,
-        grantor: &SectionName,
-        group: &str,
-        is_listed: bool,
-        listing: Option<&Listing<'_>>,
-    ) -> Option<Change> {
-        let id = self.removal_id(grantor, group);
-        let Some(listing) = listing.filter(|listing| listing.grantor == *grantor) else {
-            return (!is_listed && self.has_left_source_group(group)).then(|| Change::remove::<ScimMark>(&id));
-        };
-
-        // A listing names only local groups, so the user must first have been listed under the present mappings.
-        let last_write = |collection, id: &str| {
-            self.state.cells.get(&CellId::new(collection, id))?.ops().iter().map(|op| op.hlc).max()
-        };
-        if last_write(StoredSection::COLLECTION, &grantor.to_string()) > last_write(ScimMark::COLLECTION, &id) {
-            return is_listed.then(|| Change::scim_mark(id));
-        }
-        let is_mapped = listing.managed.contains(group) || *grantor == SectionName::Directory;
-        (!is_listed && is_mapped && !listing.is_locked).then(|| Change::remove::<ScimMark>(&id))
-    }
-
-    /// Whether the present request removes the user from a source's group that is mapped to this one.
-    fn has_left_source_group(&self, group: &str) -> bool {
-        let earlier = MappedGroups::new(self.before, self.user, self.sub).source_grants();
-        let grants = earlier.and_then(|(_, mut grants)| grants.remove(group)).unwrap_or_default();
-        grants.iter().any(|grant| !self.state.is_manual_member(self.user, self.sub, &grant.basis))
     }
 
     /// Whether a listing omits a group that its grantor had granted.
@@ -218,10 +177,10 @@ impl<'a> MappedGroups<'a> {
         })
     }
 
-    /// The user's SCIM source, and what its mappings grant.
-    pub fn source_grants(&self) -> Option<(SectionName, Grants)> {
+    /// What the mappings of the user's SCIM source grant.
+    pub fn source_grants(&self) -> Grants {
         let MappedGroups { state, user, sub, .. } = *self;
-        let source = &state.scim_record(Namespace::Users, user)?.source;
+        let Some(ScimRecord { source, .. }) = state.scim_record(Namespace::Users, user) else { return Grants::new() };
         let grantor = SectionName::ScimSource(source.clone());
         let mappings = state.group_mappings(&grantor);
 
@@ -239,94 +198,77 @@ impl<'a> MappedGroups<'a> {
                 }
             }
         }
-        Some((grantor, grants))
+        grants
     }
 
-    fn removal_prefix(&self) -> String {
-        format!("/removed/{}", user_hash(self.user, self.sub))
-    }
-
-    /// The ID of the mark that keeps all mappings from restoring a removed membership, until this grantor ends it.
-    pub fn removal_id(&self, grantor: &SectionName, group: &str) -> String {
-        format!("{}{grantor}{SEPARATOR}{group}", self.removal_prefix())
-    }
-
-    fn removals(&self) -> BTreeSet<(SectionName, &'a str)> {
-        let prefix = self.removal_prefix();
-        let marks = self.state.ids(ScimMark::COLLECTION, &prefix).map_while(|id| id.strip_prefix(&prefix));
-        let parts = marks.filter_map(|mark| mark.split_once(SEPARATOR));
-        parts.filter_map(|(grantor, group)| Some((SectionName::parse(grantor)?, group))).collect_tree()
-    }
-
-    /// The changes that end an administrator's removals from the selected groups.
-    pub fn forget_removals(&self, is_selected: impl Fn(&str) -> bool) -> Vec<Change> {
-        let selected = self.removals().into_iter().filter(|(_, group)| is_selected(group));
-        selected.map(|(grantor, group)| Change::remove::<ScimMark>(&self.removal_id(&grantor, group))).collect()
-    }
-
-    /// The grantors that could restore this membership.
-    fn possible_grantors(&self, group: &str) -> BTreeSet<SectionName> {
+    /// Whether a mapping could restore this membership.
+    fn may_be_granted(&self, group: &str) -> bool {
         let MappedGroups { state, user, .. } = *self;
         // A source edits its own groups through the same request as an administrator.
         let source_of = |kind: Namespace, key: &str| state.scim_record(kind, key).map(|record| &record.source);
         if source_of(Namespace::Groups, group).is_some_and(|it| Some(it) == source_of(Namespace::Users, user)) {
-            return BTreeSet::new();
+            return false;
         }
 
-        let mut grantors = BTreeSet::new();
-        if let MembershipOrigin::Granted(grants) = self.origin(group) {
-            grantors.extend(grants.iter().filter_map(|grant| SectionName::parse(&grant.grantor)));
-        }
-        let maps = |upstream: &&Upstream| upstream.groups.iter().any(|(_, ours)| state.group_key(ours) == group);
-        for (_, account) in state.upstream_identities(user) {
-            let providers = state.upstreams().filter(|it| it.account_issuer() == account.issuer).filter(maps);
-            grantors.extend(providers.map(|provider| grantor_of(state, provider)));
-        }
-        if state.credential(user).is_some_and(Credential::is_in_directory) {
-            grantors.extend(state.directory().filter(maps).map(|_| SectionName::Directory));
-        }
-        grantors.extend(self.source_grants().filter(|(_, grants)| grants.contains_key(group)).map(|it| it.0));
-        grantors
+        let maps = |upstream: &Upstream| upstream.groups.iter().any(|(_, ours)| state.group_key(ours) == group);
+        let is_mapped_for = |issuer: &str| state.upstreams().any(|it| it.account_issuer() == issuer && maps(it));
+        // Any subtree may have a group with this name.
+        let may_have_namesake = || !state.lacks_directory_subtrees() && !state.confers_role(group);
+
+        self.origin(group) != MembershipOrigin::Manual
+            || state.upstream_identities(user).iter().any(|(_, account)| is_mapped_for(&account.issuer))
+            || state.credential(user).is_some_and(Credential::is_in_directory)
+                && state.directory().is_some_and(|directory| maps(directory) || may_have_namesake())
+            || self.source_grants().contains_key(group)
     }
 }
 
-/// The changes that record an administrator's change of a membership. A removal lasts until an administrator adds the
-/// user again, or a grantor stops listing the user and later lists them again.
-pub(crate) fn record_manual_change(state: &View, user: &str, sub: Sub, group: &str, belongs: bool) -> Vec<Change> {
-    let groups = MappedGroups::new(state, user, sub);
-    if belongs {
-        return groups.forget_removals(|removed| removed == group);
-    }
-    let grantors = groups.possible_grantors(group);
-    let removals = grantors.iter().map(|grantor| groups.removal_id(grantor, group));
-    let withdrawal = (!grantors.is_empty()).then(|| ScimMark::withdrawal_id(sub));
-    removals.chain(withdrawal).map(Change::scim_mark).collect()
+/// The changes with which an administrator adds a user to a group. This ends an earlier removal, and then returns the
+/// membership to the SCIM source that grants it, which would never remove a manual member.
+pub(crate) fn add_member(state: &View, user: &str, sub: Sub, group: &str) -> Result<Vec<Change>, Invalid> {
+    let ending = Change::remove_if_present::<ScimMark>(state, &removal_id(sub, group));
+    let grants = ending.as_ref().and_then(|_| MappedGroups::new(state, user, sub).source_grants().remove(group));
+    let membership = match grants {
+        Some(grants) => Membership::granted(sub, grants.into_iter().take(MAX_GRANTS_PER_GRANTOR).collect()),
+        None => Membership::manual(sub),
+    };
+    Ok([Change::put(Membership::id(user, group), &membership)?].into_iter().chain(ending).collect())
 }
 
-/// The changes that apply an administrator's removals of a merged duplicate to the user who remains.
-pub(crate) fn inherit_removals(state: &View, user: &str, merge: &UserMerge) -> Vec<Change> {
-    let own = MappedGroups::new(state, user, merge.sub);
-    let mut changes = Vec::new();
-    for (grantor, group) in MappedGroups::new(state, &merge.duplicate, merge.duplicate_sub).removals() {
-        changes.push(Change::scim_mark(own.removal_id(&grantor, group)));
-
-        let MembershipOrigin::Granted(grants) = own.origin(group) else { continue };
-        if !grants.is_empty() {
-            changes.push(Change::remove::<Membership>(&Membership::id(user, group)));
-        }
+/// The changes with which an administrator removes a member from a group.
+pub(crate) fn remove_member(state: &View, user: &str, sub: Sub, group: &str) -> Vec<Change> {
+    let mut changes = vec![Change::remove::<Membership>(&Membership::id(user, group))];
+    if MappedGroups::new(state, user, sub).may_be_granted(group) {
+        changes.extend([removal_id(sub, group), ScimMark::withdrawal_id(sub)].map(Change::scim_mark));
     }
-    // Twins share the mark, and writing it would make their merge stale again.
-    changes.extend(
-        (!changes.is_empty() && merge.sub != merge.duplicate_sub)
-            .then(|| Change::scim_mark(ScimMark::withdrawal_id(merge.sub))),
-    );
+    changes
+}
+
+/// The changes that apply an administrator's removals of a duplicate or a twin to the user who remains.
+pub(crate) fn inherit_removals(state: &View, user: &str, sub: Sub, duplicate_sub: Sub) -> Vec<Change> {
+    let removals = state.removed_groups(duplicate_sub);
+    let is_granted = |group: &&&str| matches!(state.membership_origin(user, sub, group), MembershipOrigin::Granted(grants) if !grants.is_empty());
+    let granted = removals.iter().filter(is_granted);
+    let mut changes = Vec::from_iter(granted.map(|group| Change::remove::<Membership>(&Membership::id(user, group))));
+
+    // Twins share the marks, and writing them would make their merge stale again.
+    if sub != duplicate_sub && !removals.is_empty() {
+        let marks = removals.iter().map(|group| removal_id(sub, group));
+        changes.extend(marks.chain([ScimMark::withdrawal_id(sub)]).map(Change::scim_mark));
+    }
     changes
 }
 
 impl View {
-    /// The mapped groups from which an administrator has removed a user, and to which a mapping could add them again.
+    /// The groups to which no mapping adds the users with this subject identifier.
+    pub(super) fn removed_groups(&self, sub: Sub) -> BTreeSet<&str> {
+        let prefix = removal_id(sub, "");
+        self.ids(ScimMark::COLLECTION, &prefix).map_while(|id| id.strip_prefix(&prefix)).collect_tree()
+    }
+
+    /// The mapped groups from which an administrator has removed a user.
     pub fn overridden_mapped_groups(&self, user: &str) -> BTreeSet<String> {
-        let removals = MappedGroups::of_user(self, user).into_iter().flat_map(|groups| groups.removals());
-        removals.filter(|(_, group)| !self.is_member(user, group)).map(|(_, group)| group.to_owned()).collect_tree()
+        let removals = self.get::<Sub>(user).into_iter().flat_map(|sub| self.removed_groups(*sub));
+        removals.filter(|group| !self.is_member(user, group)).map(str::to_owned).collect_tree()
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::group_grants::MappedGroups;
 use crate::request::Change;
 use crate::state::{
-    CollectionValue, Credential, Membership, Namespace, ScimMark, ScimRecord, SectionName, StoredSection, Sub,
+    CollectionValue, Credential, Membership, Namespace, ScimRecord, SectionName, StoredSection, Sub,
     UpstreamIdentity, View,
 };
 
@@ -21,7 +21,6 @@ pub(crate) fn derive_mapped_changes(before: &View, changes: &[Change]) -> Vec<Ch
     let mut users: BTreeSet<String> = BTreeSet::new();
     let mut groups = Vec::new();
     let mut sections = Vec::new();
-    let mut derived = Vec::new();
 
     for change in changes {
         let Some(cell) = change.cell() else { continue };
@@ -47,22 +46,15 @@ pub(crate) fn derive_mapped_changes(before: &View, changes: &[Change]) -> Vec<Ch
                 }
                 section => sections.extend(section.filter(SectionName::is_user_source)),
             },
-            (Sub::COLLECTION, Change::Remove(_)) => {
-                let withdrawal = before.get::<Sub>(&cell.id).map(|sub| ScimMark::withdrawal_id(*sub));
-                derived.extend(withdrawal.and_then(|id| Change::remove_if_present::<ScimMark>(before, &id)));
-                derived.extend(
-                    MappedGroups::of_user(before, &cell.id).iter().flat_map(|it| it.forget_removals(|_| true)),
-                );
-            }
             _ => {}
         }
     }
     if users.is_empty() && groups.is_empty() && sections.is_empty() {
-        return derived;
+        return Vec::new();
     }
 
     let mut after = before.clone();
-    changes.iter().chain(&derived).for_each(|change| change.preview(&mut after));
+    changes.iter().for_each(|change| change.preview(&mut after));
     for section in &sections {
         let [old, new] = [before, &after].map(|state| state.group_mappings(section));
         let changed = old.iter().chain(new).filter(|mapping| !old.contains(mapping) || !new.contains(mapping));
@@ -74,6 +66,7 @@ pub(crate) fn derive_mapped_changes(before: &View, changes: &[Change]) -> Vec<Ch
     }
     users.extend(groups.iter().flat_map(|group| after.possible_members(group, "")).map(str::to_owned));
 
+    let mut derived = Vec::new();
     for user in users {
         let own =
             MappedGroups::of_user(&after, &user).map(|it| it.since(before).set_grants(None)).unwrap_or_default();

@@ -296,6 +296,9 @@ impl Decision for LinkUpstream {
             None if on.state.is_upstream_disabled(&id) || on.state.has_deleted_owner(&id) => {
                 Err(UpstreamFault::Disabled.into())
             }
+            None if on.state.restricted_last_owner(&id).is_some_and(|owner| owner != user) => {
+                Err(UpstreamFault::Disabled.into())
+            }
             // Another user may just have linked this account on another node, so peers are asked first.
             None if !on.known.is_not_found(&on.state.newer_lookup(DataKey::Identity(id.clone()))) => {
                 Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Identity(id)), UpstreamFault::Taken))

@@ -101,8 +101,7 @@ fn twin_groups_both_receive_a_removal() {
 fn merged_twin_that_was_removed_from_a_mapped_group_suspends_no_user() {
     let (mut f, _) = twins(&|_, _| ());
     let sub = f.view().user("eve").unwrap().sub;
-    let user = &blake3::hash(format!("eve\u{1f}{sub}").as_bytes()).to_hex()[..24];
-    let marks = [format!("/removed/{user}scim.hr\u{1f}admins"), format!("/withdrawn/{sub}")];
+    let marks = [format!("/removed/{sub}/admins"), format!("/withdrawn/{sub}")];
     f.ask(Write(marks.map(|id| Change::put(id, &ScimMark {}).unwrap()).into()));
 
     merge_twins(&mut f);

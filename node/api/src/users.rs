@@ -53,6 +53,9 @@ pub struct UserResponse {
     pub sub: String,
     /// Whether the user is disabled.
     pub disabled: bool,
+    /// The reason and the remedy, if the user counts as disabled only because of concurrent changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suspension: Option<String>,
     /// Whether the cluster stores a password for the user.
     pub has_password: bool,
     /// The algorithm of the user's imported password hash, until a sign-in replaces that hash.

@@ -52,7 +52,7 @@ impl ExternalIdentity {
             .for_each(|it| grant(it, GrantRule::same_name(state)));
 
         let description = format!("From {}", upstream.name);
-        Listing { grantor, grants, managed, description, is_locked: self.claims.is_empty() }
+        Listing { grantor, grants, managed, description }
     }
 
     /// The groups that this user would receive at their first sign-in.

@@ -25,9 +25,9 @@ impl ExternalIdentity {
     }
 
     /// Whether the person behind an account without a user may have had one before. A new ID at the provider or in the
-    /// directory must not lift their restrictions, and neither must the deletion of that user.
+    /// directory must not lift their restrictions, and neither must unlinking or the deletion of that user.
     pub(super) fn needs_approval(&self, state: &View, upstream: &Upstream, account: &str) -> bool {
-        if state.has_deleted_owner(account) {
+        if state.has_deleted_owner(account) || state.restricted_last_owner(account).is_some() {
             return true;
         }
         // The account was unlinked from a user who exists. A merge may have replaced it, or passed its first user's
@@ -76,5 +76,17 @@ impl ExternalIdentity {
         let (preferred, typed) = candidate.unwrap_or_else(|| (self.upstream.clone(), self.upstream.clone()));
         let stem = preferred[..preferred.floor_char_boundary(MAX_BASE_NAME_BYTES)].trim_end().to_owned();
         std::iter::once(typed).chain((2..=MAX_NAME_SUFFIX).map(move |number| format!("{stem}-{number}")))
+    }
+}
+
+impl View {
+    /// The user who last had this account, if an administrator has restricted them.
+    pub(super) fn restricted_last_owner(&self, account: &str) -> Option<&str> {
+        let UpstreamIdentity { user, sub, .. } = self.last_upstream_identity(account)?;
+        let is_restricted = self.user(user).filter(|owner| owner.sub == *sub)?.is_disabled
+            || self.denied_clients(*sub).next().is_some()
+            || self.offboarding_schedule(user).is_some()
+            || !self.removed_groups(*sub).is_empty();
+        is_restricted.then_some(user)
     }
 }

@@ -91,6 +91,11 @@ impl UserMerge {
         UserMerge { sub, duplicate, duplicate_sub, seen: Vec::new().into(), groups: BTreeSet::new() }
     }
 
+    /// Whether the merge accounts for no restriction yet.
+    pub(crate) fn is_new(&self) -> bool {
+        self.seen.is_empty()
+    }
+
     /// The same merge, into the user with this subject identifier.
     pub(crate) fn with_user(self, sub: Sub) -> UserMerge {
         UserMerge { sub, ..self }

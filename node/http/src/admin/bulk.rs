@@ -278,7 +278,7 @@ async fn edit_user(
         false if !app.handle.view().overridden_mapped_groups(name).is_disjoint(&edit.remove_groups) => {
             let message = fault::Message::new(
                 "bulk_mapping_overridden",
-                "a group mapping manages this membership: remove the user at its source too",
+                "a group mapping manages this membership, and no longer restores it",
                 &[],
             );
             BulkResult { reason: to_api_reason(&message), ..BulkResult::new("changed", &message.text) }

@@ -48,6 +48,7 @@ const READ_ONLY: ReadOnlyFields = ReadOnlyFields {
         "passkeys",
         "aliases",
         "current_groups",
+        "suspension",
         "role_withheld",
         "exposed_credentials",
     ],
@@ -152,6 +153,7 @@ pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
         aliases: aliases(view, Namespace::Users, name),
         sub: view.public_subject(name, user.sub),
         disabled: user.is_disabled,
+        suspension: view.suspension(name).map(|message| message.text),
         has_password: view.credential(name).is_some_and(|credential| !credential.is_in_directory()),
         imported_password_hash: foreign_hash::imported_password_scheme(view, name)
             .map(|scheme| scheme.name().to_owned()),
@@ -491,8 +493,7 @@ where
     let warning = warning.into_iter().chain(overridden.iter().map(|group| {
         let message = symbolon_core::fault::Message::new(
             "membership_mapping_overridden",
-            "a group mapping manages {group}. The removal lasts until the identity provider, directory or SCIM source \
-             adds {user} to its group again, so remove the user there too",
+            "a group mapping manages {group}. No mapping adds {user} to that group again until you do",
             &[group, &user],
         );
         message.text

@@ -14,7 +14,14 @@ const USER_SUSPENDED: Alarm = Alarm::cluster_wide("user_suspended", || {
 });
 
 pub(super) fn causes(_: &App, view: &View) -> Vec<AlarmCause> {
-    let users = view.users_with_conflicts("").filter(|user| view.is_suspended_user(user));
-    let messages = users.filter_map(|user| Some(view.user_conflicts(user).first()?.describe(view, user)));
-    messages.take(MAX_NAMED_USERS).map(|message| USER_SUSPENDED.cause(message)).collect()
+    let mut messages = view.users_with_conflicts("").filter_map(|user| view.suspension(user));
+    let mut named = Vec::from_iter(messages.by_ref().take(MAX_NAMED_USERS));
+    named.extend(messages.next().map(|_| {
+        Message::new(
+            "more_users_suspended",
+            "more users are suspended, and will be listed once these are resolved",
+            &[],
+        )
+    }));
+    named.into_iter().map(|message| USER_SUSPENDED.cause(message)).collect()
 }

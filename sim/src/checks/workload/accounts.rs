@@ -65,7 +65,10 @@ impl History<'_> {
 
         if !view.is_member(MAPPED_USER, MAPPED_GROUP) {
             let missing = |event| format!("{MAPPED_USER} is not in {MAPPED_GROUP} after \"{}\"", self.title(event));
-            return self.final_grant().map(missing).map_or(Ok(()), Err);
+            return self.final_grant(|_| true).map(missing).map_or(Ok(()), Err);
+        }
+        if let Some(removal) = self.lasting_removal() {
+            return Err(format!("a mapping has added {MAPPED_USER} again after \"{}\"", self.title(removal)));
         }
         let is_valid_grant = |(event, change): (usize, &AccountChange)| matches!(change, Listing(grantor, true) if !self.is_withdrawn(event, *grantor));
         if !self.possible().any(is_valid_grant) {
@@ -74,12 +77,26 @@ impl History<'_> {
         Ok(())
     }
 
-    /// The latest request, if it must have added the user.
-    fn final_grant(&self) -> Option<usize> {
+    /// An administrator's removal of a membership that a mapping had granted, if no administrator ever added the user.
+    fn lasting_removal(&self) -> Option<usize> {
+        if self.possible().any(|(_, change)| *change == Listing(Grantor::Administrator, true)) {
+            return None;
+        }
+        let removals = self.certain().filter(|(_, change)| **change == Listing(Grantor::Administrator, false));
+        removals.map(|(removal, _)| removal).find(|removal| {
+            let grant = self.final_grant(|event| event != *removal && self.model.may_have_seen(*removal, event));
+            grant.is_some_and(|grant| self.model.has_seen(*removal, grant))
+        })
+    }
+
+    /// The latest of the selected requests, if it must have added the user.
+    fn final_grant(&self, is_selected: impl Fn(usize) -> bool) -> Option<usize> {
+        let is_selected = &is_selected;
         let earlier = |than: usize| {
-            self.possible().filter(move |(event, change)| *event != than && concerns_membership(change))
+            self.possible()
+                .filter(move |(event, change)| *event != than && is_selected(*event) && concerns_membership(change))
         };
-        let (event, _) = self.certain().find(|(event, change)| {
+        let (event, _) = self.certain().filter(|(event, _)| is_selected(*event)).find(|(event, change)| {
             let Listing(grantor, true) = change else { return false };
             let is_obstacle = |change: &AccountChange| {
                 [Listing(Grantor::Administrator, false), Mapping(*grantor, false)].contains(change)
