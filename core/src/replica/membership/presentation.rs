@@ -144,6 +144,8 @@ impl Replica {
     /// the work, so a sender can cause no more of it than the cluster has statements.
     fn verify_statements(&mut self, entries: Vec<WireEntry>, key: &PublicPoint) -> Result<Vec<WireEntry>, Reject> {
         let roster = self.journal.head().roster.clone();
+        let is_by_key = |it: &WireEntry| Statement::from_entry(it.id, &it.value).is_some_and(|it| it.author == *key);
+        let has_same_key = entries.iter().any(is_by_key);
         let mut by_author: BTreeMap<Option<NodeId>, BTreeMap<[u8; 16], (Statement, WireEntry)>> = BTreeMap::new();
         for entry in entries.into_iter().filter(|it| it.kind == EntryKind::STATEMENT && !roster.has_statement(it.id))
         {
@@ -152,7 +154,11 @@ impl Replica {
         }
         let admitted =
             |statement: &Statement| (statement.word == StatementKind::Admit).then(|| Some(statement.subject()));
-        let mut authors: Vec<Option<NodeId>> = roster.statements().filter_map(admitted).chain([None]).collect();
+        // A presenter includes the statements of its own cluster key. If that is another key, none of them verifies here.
+        let mut authors: Vec<Option<NodeId>> = match has_same_key {
+            true => roster.statements().filter_map(admitted).chain([None]).collect(),
+            false => Vec::new(),
+        };
         let mut verified = Vec::new();
         while let Some(author) = authors.pop() {
             for (statement, entry) in by_author.remove(&author).unwrap_or_default().into_values() {

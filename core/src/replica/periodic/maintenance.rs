@@ -36,16 +36,16 @@ impl Replica {
         let pause = if self.is_in_steady_state() { MAINTENANCE_INTERVAL } else { FAST_MAINTENANCE_INTERVAL };
         self.upkeep.schedule(self.clock.tick().after(pause));
         self.update_readiness();
-        // The tasks below write to disk and act on expiry times, so they need a working disk and a trusted clock.
-        // An isolated clone must not act in the name of the other copy.
-        if self.journal.has_failed()
-            || self.journal.is_stalled()
-            || self.clock.is_doubtful()
-            || self.recovery.is_cloned()
-        {
+        // The tasks below write to disk. An isolated clone must not act in the name of the other copy.
+        if self.journal.has_failed() || self.journal.is_stalled() || self.recovery.is_cloned() {
             return self.check_caught_up();
         }
+        // Only an ordinary round can repair what a fast clock has deleted.
         self.finish_verifying_members();
+        // The remaining tasks act on expiry times.
+        if self.clock.is_doubtful() {
+            return self.check_caught_up();
+        }
         self.advance_recovery();
         self.convert_accounts();
         self.renew_notices();
