@@ -76,16 +76,19 @@ pub(crate) fn provider_response(call: &UpstreamRequest) -> Option<Arc<str>> {
     if let Some(response) = github_response(&call.address) {
         return Some(response.to_string().into());
     }
-    let response = match call.address.strip_prefix(PROVIDER_URL)? {
-        "/token" => {
+    // Each path below the provider's URL is another issuer.
+    let (issuer, endpoint) = call.address.rsplit_once('/').filter(|(base, _)| base.starts_with(PROVIDER_URL))?;
+    let issuer = issuer.trim_end_matches("/.well-known");
+    let response = match endpoint {
+        "token" => {
             json!({ "id_token": query_param(call.form.as_ref()?, "code").filter(|code| code != "fail")?, "access_token": "opaque" })
         }
-        "/jwks" => HONEST_KEY.jwks(),
+        "jwks" => HONEST_KEY.jwks(),
         _ => json!({
-            "issuer": PROVIDER_URL,
-            "authorization_endpoint": format!("{PROVIDER_URL}/authorize"),
-            "token_endpoint": format!("{PROVIDER_URL}/token"),
-            "jwks_uri": format!("{PROVIDER_URL}/jwks"),
+            "issuer": issuer,
+            "authorization_endpoint": format!("{issuer}/authorize"),
+            "token_endpoint": format!("{issuer}/token"),
+            "jwks_uri": format!("{issuer}/jwks"),
         }),
     };
     Some(response.to_string().into())

@@ -51,9 +51,11 @@ impl Check for ConvergenceCheck {
     }
 }
 
-/// Whether two nodes have the same expiring entries.
+/// Whether two nodes have the same expiring entries. One that no majority has confirmed keeps those that have expired.
 pub(crate) fn same_entries(one: &View, other: &View) -> bool {
-    one.entries.iter().eq(other.entries.iter())
+    let purged = one.entries.purge_mark().max(other.entries.purge_mark());
+    let [ours, theirs] = [one, other].map(|view| view.entries.iter().filter(move |(expiry, ..)| *expiry > purged));
+    ours.eq(theirs)
 }
 
 /// The parts in which two views differ, each with one of the differing objects.

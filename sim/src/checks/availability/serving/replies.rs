@@ -107,7 +107,11 @@ impl ReplyHistory {
                 && decoder.open(node, peer, frame).is_some_and(|request| request.purpose == Purpose::Sync)
         });
         let began_ms = unanswered.map(|(sent_ms, _)| *sent_ms).min().unwrap_or(requested_ms);
-        at_ms + HANDLING_MS < began_ms + timeout_ms && failed_ms.is_none_or(|failed_ms| failed_ms < requested_ms)
+        // A late reply to the request that this one has hedged ends the round.
+        let is_first_reply = returned_ms.is_none_or(|returned_ms| returned_ms <= requested_ms);
+        is_first_reply
+            && at_ms + HANDLING_MS < began_ms + timeout_ms
+            && failed_ms.is_none_or(|failed_ms| failed_ms < requested_ms)
     }
 
     /// Refusals of key requests, code claims and presentations have the same purpose, but only rounds carry votes.

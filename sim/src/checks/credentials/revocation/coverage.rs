@@ -49,8 +49,8 @@ pub(super) fn revoked_credentials(log: &CallLog, revocation: &LoggedCall) -> Vec
         return Vec::new();
     }
 
-    let earlier = log.calls().rev().filter(|logged| logged.at_ms <= revocation.asked_ms);
-    let earlier = earlier.filter(|logged| !std::ptr::eq(*logged, revocation));
+    // A call that ended in the same millisecond may have followed the revocation.
+    let earlier = log.calls().rev().filter(|logged| logged.at_ms < revocation.asked_ms);
     let mut revoked: Vec<(Credential, String)> = Vec::new();
     for issued in earlier.flat_map(|logged| issued_by(log, logged)) {
         let kind = std::mem::discriminant(&issued.credential);
