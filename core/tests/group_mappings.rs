@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use symbolon_core::admin::apply::{self, ApplyRun, DesiredObject, Plan};
-use symbolon_core::admin::scim::{CreateScimResource, MemberEdit, ScimInput};
+use symbolon_core::admin::scim::{CreateScimResource, DeleteScimResource, MemberEdit, ScimInput};
 use symbolon_core::admin::*;
 use symbolon_core::login::{LinkUpstream, LogInFromUpstream, Session, UnlinkUpstream, session};
 use symbolon_core::replica::Fact;
@@ -314,7 +314,7 @@ fn unlinking_an_account_withdraws_only_what_its_provider_granted() {
 }
 
 #[test]
-fn unlinked_account_does_not_escape_its_users_removal() {
+fn unlinked_account_awaits_approval_and_carries_no_role_to_another_user() {
     for is_removed in [false, true] {
         let cluster = &mut cluster_with_eva(1);
         save_mappings(cluster, provider(), &["IT = admins"]);
@@ -332,8 +332,8 @@ fn unlinked_account_does_not_escape_its_users_removal() {
             let session = cluster.read(0, open).expect("a user").1;
             assert!(cluster.ask(0, LinkUpstream { who: who(), session }).is_err());
         }
-        assert_eq!(cluster.ask(0, LogInFromUpstream(who())).is_err(), is_removed);
-        assert_eq!(cluster.view(0).is_active_user("other"), !is_removed);
+        assert!(cluster.ask(0, LogInFromUpstream(who())).is_err());
+        assert!(cluster.view(0).user("other").is_some_and(|user| user.is_disabled));
     }
 }
 
@@ -541,6 +541,54 @@ fn merge_of_twins_revives_no_session_or_granted_role() {
     let session = earlier.into_inner().expect("a session");
     assert!(cluster.ask(0, LinkUpstream { who: work_identity("second", &json!({})), session }).is_err());
     assert!(sign_in_as_twin(cluster));
+}
+
+#[test]
+fn removal_between_a_merge_and_the_next_sign_in_lasts() {
+    let cluster = &mut cluster_with_ada(provider());
+    merge_into_ada(cluster);
+    cluster.expect_ok(0, SetMembership { user: "ada".into(), group: ADMINS.into(), belongs: false });
+    assert!(!sign_in_as_ada(cluster, &["IT"]));
+}
+
+#[test]
+fn user_who_links_an_account_while_it_creates_another_is_a_twin() {
+    let cluster = &mut cluster_with_eva(2);
+    cluster.expect_ok(0, RemoveSettings { section: source() });
+    cluster.run_ms(2_000);
+    cluster.set_partitioned(0, 1, true);
+    cluster.run_ms(30_000);
+    let who = || work_identity("twin", &json!({ "preferred_username": "e2" }));
+    cluster.expect_ok(0, LinkUpstream { who: who(), session: session_of_eva(cluster) });
+    cluster.expect_ok(1, LogInFromUpstream(who()));
+    cluster.expect_ok(1, SetDisabled { name: "e2".into(), disabled: true });
+    cluster.heal(0, 1, 30_000);
+    assert!(cluster.view(0).is_suspended_user("eva"));
+
+    cluster.expect_ok(0, MergeUsers { user: "eva".into(), duplicate: "e2".into() });
+    assert!(cluster.view(0).user_conflicts("eva").is_empty() && !cluster.view(0).is_active_user("eva"));
+}
+
+#[test]
+fn source_does_not_end_a_removal_by_creating_the_user_again() {
+    let cluster = &mut cluster_with_eva(1);
+    save_mappings(cluster, source(), &["IT = admins"]);
+    cluster.expect_ok(0, membership(ADMINS, false));
+
+    let id = cluster.view(0).scim_record(Namespace::Users, "eva").expect("a record").id.clone();
+    cluster.expect_ok(0, DeleteScimResource { source: "hr".into(), kind: Namespace::Users, id });
+    provision(cluster, Namespace::Users, &json!({ "userName": "eva", "externalId": "e1" }), &[]);
+    assert!(cluster.view(0).user("eva").is_some_and(|user| user.is_disabled));
+}
+
+#[test]
+fn removal_overrides_a_mapping_into_the_sources_own_group() {
+    let cluster = &mut cluster_with_eva(1);
+    provision(cluster, Namespace::Groups, &json!({ "displayName": "Eng" }), &[]);
+    save_mappings(cluster, source(), &["IT = Eng"]);
+    assert!(cluster.view(0).is_member("eva", "Eng"));
+    cluster.expect_ok(0, membership("Eng", false));
+    assert!(!cluster.view(0).is_member("eva", "Eng"));
 }
 
 #[test]

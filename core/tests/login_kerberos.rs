@@ -208,6 +208,20 @@ fn subtree_does_not_restore_a_removed_manual_member() {
 }
 
 #[test]
+fn member_who_is_added_again_follows_the_subtree() {
+    let mut cluster = kerberos_cluster(1);
+    log_in(&mut cluster, "a@EXAMPLE.ORG", 1, directory_user("ada", &[], &["it"])).expect("a session");
+    for belongs in [false, true] {
+        cluster.expect_ok(0, SetMembership { user: "ada".into(), group: "it".into(), belongs });
+    }
+
+    for (number, groups, is_member) in [(2, &[][..], true), (3, &["it"], true), (4, &[], false)] {
+        log_in(&mut cluster, "a@EXAMPLE.ORG", number, directory_user("ada", &[], groups)).expect("a session");
+        assert_eq!(cluster.view(0).is_member("ada", "it"), is_member);
+    }
+}
+
+#[test]
 fn removing_the_last_subtree_ends_its_memberships() {
     let mut cluster = kerberos_cluster(1);
     log_in(&mut cluster, "a@EXAMPLE.ORG", 1, directory_user("ada", &[], &["it"])).expect("a session");

@@ -38,6 +38,12 @@ fn sign_in_bob(cluster: &mut Cluster, index: usize) -> IssuedSession {
     expect_session(answer)
 }
 
+/// Lets bob's unlinked account create a user with this name, and approves that user.
+fn approve_new_user(cluster: &mut Cluster, index: usize, name: &str) {
+    assert_eq!(cluster.ask(index, bob_login()).map(drop), Err(UpstreamFault::Disabled));
+    cluster.expect_ok(index, SetDisabled { name: name.into(), disabled: false });
+}
+
 /// Lets the account sign in again after its user has ceased to exist.
 fn approve_bob(cluster: &mut Cluster, index: usize) {
     assert_eq!(cluster.ask(index, bob_login()).map(drop), Err(UpstreamFault::Disabled));
@@ -126,7 +132,7 @@ fn deleted_upstream_user_returns_as_a_new_user() {
 }
 
 #[test]
-fn unlinked_account_is_treated_as_unknown() {
+fn unlinked_account_creates_another_user_who_awaits_approval() {
     let mut cluster = two_nodes();
     let session = sign_in_bob(&mut cluster, 0).session;
     let account =
@@ -148,6 +154,7 @@ fn unlinked_account_is_treated_as_unknown() {
     assert_eq!(account(&cluster), None);
     assert!(!cluster.is_session_valid(1, &session.cookie), "what the account had opened is over");
 
+    approve_new_user(&mut cluster, 1, "bob-2");
     let stranger = sign_in_bob(&mut cluster, 1).session;
     assert_eq!(stranger.user, "bob-2");
     assert_ne!(stranger.sub, session.session.sub);
@@ -184,6 +191,7 @@ fn unlink_account(cluster: &mut Cluster, index: usize) -> Session {
 fn relinked_account_never_gives_two_users_one_subject() {
     let mut cluster = two_nodes();
     let first = unlink_account(&mut cluster, 0);
+    approve_new_user(&mut cluster, 0, "bob-2");
     let second = unlink_account(&mut cluster, 0);
     let password = "one of his own".to_owned();
     let back = cluster.ask(0, LogIn { username: "bob".into(), password: password.into() });
@@ -192,6 +200,7 @@ fn relinked_account_never_gives_two_users_one_subject() {
     let account = cluster.nodes[0].view.upstream_identities("bob")[0].0.clone();
     without_provider(&mut cluster, 0, |cluster| cluster.ask(0, UnlinkUpstream { session, account }))
         .expect("he has a password");
+    approve_new_user(&mut cluster, 0, "bob-3");
     let third = sign_in_bob(&mut cluster, 0).session;
     assert_eq!([&first.user, &second.user, &third.user], ["bob", "bob-2", "bob-3"]);
     assert!(third.sub != first.sub && third.sub != second.sub);
@@ -215,6 +224,7 @@ fn an_account_that_was_removed_on_one_side_of_a_partition_is_removed() {
     for index in [0, 2] {
         assert!(cluster.nodes[index].view.upstream_identities("bob").is_empty());
     }
+    approve_new_user(&mut cluster, 2, "bob-2");
     assert_eq!(sign_in_bob(&mut cluster, 2).session.user, "bob-2");
 }
 

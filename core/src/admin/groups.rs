@@ -9,7 +9,7 @@ use super::apply_patch;
 use crate::compact::CollectTree;
 use crate::fault::Message;
 use crate::login::exposure;
-use crate::login::group_grants::{add_member, remove_member};
+use crate::login::group_grants::{add_member, may_regain_after_merge, remove_member};
 use crate::request::{
     AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation, SideEffect, SubjectParts,
 };
@@ -254,6 +254,9 @@ impl Decision for SetMembership {
                 vec![Change::put(id, &on.state.continued_membership(&self.user, &self.group, value))?]
             }
             (true, true) => Vec::new(),
+            (false, false) if may_regain_after_merge(on.state, &self.user, user.sub, &self.group) => {
+                remove_member(on.state, &self.user, user.sub, &self.group)
+            }
             // This wins against an addition that the node has not received. It overrides no group mapping, because
             // that would block the future grants of a user who may never have been a member.
             (false, false) if on.state.records_absent_removal(Membership::COLLECTION) => {

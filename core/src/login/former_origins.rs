@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::group_grants::{Grants, MappedGroups, removal_id};
+use super::group_grants::{Grants, MappedGroups};
 use crate::codec;
 use crate::compact::CollectTree;
 use crate::request::Change;
@@ -74,7 +74,7 @@ fn convert_user(state: &View, user: &str, sub: Sub, accounts: &[(&str, String)],
         let Some(section) = SectionName::parse(grantor) else { continue };
         let rule = match tag {
             "removed" => {
-                changes.push(Change::scim_mark(removal_id(sub, group)));
+                changes.push(Change::scim_mark(ScimMark::removal_id(sub, group)));
                 continue;
             }
             "local" => Some(GrantRule::LocalMapping),

@@ -54,11 +54,6 @@ pub(super) fn is_usable_group(state: &View, name: &str, claimant: NameClaimant<'
     state.get::<Group>(name).is_some() || state.claim_name(Namespace::Groups, name, claimant).is_ok()
 }
 
-/// The ID of the mark that keeps all mappings from restoring a removed membership. Twins share it.
-pub(super) fn removal_id(sub: Sub, group: &str) -> String {
-    format!("/removed/{sub}/{group}")
-}
-
 impl<'a> MappedGroups<'a> {
     pub fn new(state: &'a View, user: &'a str, sub: Sub) -> MappedGroups<'a> {
         MappedGroups { state, before: state, user, sub }
@@ -131,12 +126,13 @@ impl<'a> MappedGroups<'a> {
             let is_managed = listing.managed.contains(group) || current.iter().any(|grant| is_by_upstream(grant));
             is_managed && !listing.grants.contains_key(group)
         });
-        if origin == MembershipOrigin::Manual && !has_left_upstream {
+        let values = self.state.membership_values(self.user, self.sub, group);
+        let stays_manual = reported.is_empty() || values.iter().any(|value| value.is_permanently_manual());
+        if origin == MembershipOrigin::Manual && stays_manual && !has_left_upstream {
             return None;
         }
 
         // After the user has left an upstream group, other accounts' grants may be outdated too, and must be repeated.
-        let values = self.state.membership_values(self.user, self.sub, group);
         let has_left = has_left_upstream || !is_listed_by_source && self.was_granted_by_source(group, &values);
         let kept = current.iter().filter(|grant| !has_left && !grant.is_by_source() && !is_by_upstream(grant));
         let grants = Vec::from_iter(kept.map(|it| (*it).clone()).chain(reported).collect_tree::<BTreeSet<_>>());
@@ -204,6 +200,9 @@ impl<'a> MappedGroups<'a> {
     /// Whether a mapping could restore this membership.
     fn may_be_granted(&self, group: &str) -> bool {
         let MappedGroups { state, user, .. } = *self;
+        if self.origin(group).is_granted() {
+            return true;
+        }
         // A source edits its own groups through the same request as an administrator.
         let source_of = |kind: Namespace, key: &str| state.scim_record(kind, key).map(|record| &record.source);
         if source_of(Namespace::Groups, group).is_some_and(|it| Some(it) == source_of(Namespace::Users, user)) {
@@ -215,21 +214,21 @@ impl<'a> MappedGroups<'a> {
         // Any subtree may have a group with this name.
         let may_have_namesake = || !state.lacks_directory_subtrees() && !state.confers_role(group);
 
-        self.origin(group) != MembershipOrigin::Manual
-            || state.upstream_identities(user).iter().any(|(_, account)| is_mapped_for(&account.issuer))
+        state.upstream_identities(user).iter().any(|(_, account)| is_mapped_for(&account.issuer))
             || state.credential(user).is_some_and(Credential::is_in_directory)
                 && state.directory().is_some_and(|directory| maps(directory) || may_have_namesake())
             || self.source_grants().contains_key(group)
     }
 }
 
-/// The changes with which an administrator adds a user to a group. This ends an earlier removal, and then returns the
-/// membership to the SCIM source that grants it, which would never remove a manual member.
+/// The changes with which an administrator adds a user to a group. After an earlier removal, this returns the membership
+/// to the mappings: at once if the user's SCIM source grants it, and otherwise with the next grant.
 pub(crate) fn add_member(state: &View, user: &str, sub: Sub, group: &str) -> Result<Vec<Change>, Invalid> {
-    let ending = Change::remove_if_present::<ScimMark>(state, &removal_id(sub, group));
+    let ending = Change::remove_if_present::<ScimMark>(state, &ScimMark::removal_id(sub, group));
     let grants = ending.as_ref().and_then(|_| MappedGroups::new(state, user, sub).source_grants().remove(group));
     let membership = match grants {
         Some(grants) => Membership::granted(sub, grants.into_iter().take(MAX_GRANTS_PER_GRANTOR).collect()),
+        None if ending.is_some() => Membership::reinstated(sub),
         None => Membership::manual(sub),
     };
     Ok([Change::put(Membership::id(user, group), &membership)?].into_iter().chain(ending).collect())
@@ -239,21 +238,30 @@ pub(crate) fn add_member(state: &View, user: &str, sub: Sub, group: &str) -> Res
 pub(crate) fn remove_member(state: &View, user: &str, sub: Sub, group: &str) -> Vec<Change> {
     let mut changes = vec![Change::remove::<Membership>(&Membership::id(user, group))];
     if MappedGroups::new(state, user, sub).may_be_granted(group) {
-        changes.extend([removal_id(sub, group), ScimMark::withdrawal_id(sub)].map(Change::scim_mark));
+        changes.extend([ScimMark::removal_id(sub, group), ScimMark::withdrawal_id(sub)].map(Change::scim_mark));
     }
     changes
+}
+
+/// Whether a user who is not a member may only be waiting for the sign-in that restores their groups after a merge.
+pub(crate) fn may_regain_after_merge(state: &View, user: &str, sub: Sub, group: &str) -> bool {
+    !state.merges_into(user, sub).is_empty()
+        && !state.removed_groups(sub).contains(group)
+        && MappedGroups::new(state, user, sub).may_be_granted(group)
 }
 
 /// The changes that apply an administrator's removals of a duplicate or a twin to the user who remains.
 pub(crate) fn inherit_removals(state: &View, user: &str, sub: Sub, duplicate_sub: Sub) -> Vec<Change> {
     let removals = state.removed_groups(duplicate_sub);
-    let is_granted = |group: &&&str| matches!(state.membership_origin(user, sub, group), MembershipOrigin::Granted(grants) if !grants.is_empty());
-    let granted = removals.iter().filter(is_granted);
+    let granted = removals.iter().filter(|group| {
+        state.membership_values(user, sub, group).iter().any(|value| value.grants().is_some())
+            && !state.is_manual_member(user, sub, group)
+    });
     let mut changes = Vec::from_iter(granted.map(|group| Change::remove::<Membership>(&Membership::id(user, group))));
 
     // Twins share the marks, and writing them would make their merge stale again.
     if sub != duplicate_sub && !removals.is_empty() {
-        let marks = removals.iter().map(|group| removal_id(sub, group));
+        let marks = removals.iter().map(|group| ScimMark::removal_id(sub, group));
         changes.extend(marks.chain([ScimMark::withdrawal_id(sub)]).map(Change::scim_mark));
     }
     changes
@@ -261,9 +269,18 @@ pub(crate) fn inherit_removals(state: &View, user: &str, sub: Sub, duplicate_sub
 
 impl View {
     /// The groups to which no mapping adds the users with this subject identifier.
-    pub(super) fn removed_groups(&self, sub: Sub) -> BTreeSet<&str> {
-        let prefix = removal_id(sub, "");
+    fn removed_groups(&self, sub: Sub) -> BTreeSet<&str> {
+        let prefix = ScimMark::removal_id(sub, "");
         self.ids(ScimMark::COLLECTION, &prefix).map_while(|id| id.strip_prefix(&prefix)).collect_tree()
+    }
+
+    /// Whether an administrator has denied a user an app, removed them from a mapped group or scheduled their offboarding.
+    pub(crate) fn has_restrictions(&self, user: &str) -> bool {
+        self.get::<Sub>(user).is_some_and(|sub| {
+            self.denied_clients(*sub).next().is_some()
+                || !self.removed_groups(*sub).is_empty()
+                || self.offboarding_schedule(user).is_some()
+        })
     }
 
     /// The mapped groups from which an administrator has removed a user.

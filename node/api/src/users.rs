@@ -70,6 +70,9 @@ pub struct UserResponse {
     /// The current names of `groups`, if any of them was renamed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current_groups: Option<Vec<String>>,
+    /// The groups from which an administrator has removed the user, and to which no mapping adds them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub removed_from: Option<Vec<String>>,
     /// The reason and the remedy, if the user belongs to a role group but does not have its role.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role_withheld: Option<String>,

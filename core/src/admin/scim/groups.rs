@@ -66,6 +66,10 @@ impl Transaction<'_> {
             let members = state.members_after(group, "");
             leaving.extend(members.filter(|user| !joining.contains(user) && self.owns(Namespace::Users, user)));
         }
+        // A mapping may add members to the source's own group. Only an administrator overrides that.
+        let is_mapped =
+            |user: &str| state.user(user).is_some_and(|it| state.membership_origin(user, it.sub, group).is_granted());
+        leaving.retain(|user| !is_mapped(user));
         for user in joining.union(&leaving) {
             let belongs = !leaving.contains(user);
             self.run(&SetMembership { user: (*user).to_owned(), group: group.to_owned(), belongs })?;

@@ -27,16 +27,12 @@ impl ExternalIdentity {
     /// Whether the person behind an account without a user may have had one before. A new ID at the provider or in the
     /// directory must not lift their restrictions, and neither must unlinking or the deletion of that user.
     pub(super) fn needs_approval(&self, state: &View, upstream: &Upstream, account: &str) -> bool {
-        if state.has_deleted_owner(account) || state.restricted_last_owner(account).is_some() {
+        if state.has_deleted_owner(account) {
             return true;
         }
-        // The account was unlinked from a user who exists. A merge may have replaced it, or passed its first user's
-        // restrictions on.
-        if let Some(last) = state.last_upstream_identity(account).filter(|_| !is_directory(state, upstream)) {
-            let first = state.get::<UpstreamIdentity>(&UpstreamIdentity::profile_source_cell_id(account));
-            let was_merged =
-                |owner: &UpstreamIdentity| state.merges_of_duplicate(&owner.user, owner.sub).next().is_some();
-            return was_merged(last) || first.is_some_and(was_merged);
+        // The account was unlinked from a user who exists, and whom another node may have restricted meanwhile.
+        if state.last_upstream_identity(account).is_some() && !is_directory(state, upstream) {
+            return true;
         }
 
         let is_free = |name: &String| state.claim_name(Namespace::Users, name, NameClaimant::Provider(None)).is_ok();
@@ -83,10 +79,7 @@ impl View {
     /// The user who last had this account, if an administrator has restricted them.
     pub(super) fn restricted_last_owner(&self, account: &str) -> Option<&str> {
         let UpstreamIdentity { user, sub, .. } = self.last_upstream_identity(account)?;
-        let is_restricted = self.user(user).filter(|owner| owner.sub == *sub)?.is_disabled
-            || self.denied_clients(*sub).next().is_some()
-            || self.offboarding_schedule(user).is_some()
-            || !self.removed_groups(*sub).is_empty();
-        is_restricted.then_some(user)
+        let owner = self.user(user).filter(|owner| owner.sub == *sub)?;
+        (owner.is_disabled || self.has_restrictions(user)).then_some(user)
     }
 }

@@ -15,8 +15,8 @@ use crate::compact::CollectTree;
 use crate::crdt::{Dot, Hlc};
 use crate::fault::Invalid;
 use crate::state::{
-    Collection, CollectionValue, Credential, Group, GroupMapping, Namespace, ScimFact, ScimLookup, ScimRecord,
-    SectionName, StoredSection, Sub, View, WriteVector,
+    Collection, CollectionValue, Credential, Group, GroupMapping, Namespace, ScimFact, ScimLookup, ScimMark,
+    ScimRecord, SectionName, StoredSection, Sub, View, WriteVector,
 };
 use crate::time::Wall;
 
@@ -44,6 +44,9 @@ pub struct Membership {
     /// True in a manual membership, unless an earlier release wrote it. That may have lost a mapped one's origin.
     #[n(4)]
     is_known_manual: Option<bool>,
+    /// True in a manual membership that has ended an administrator's removal. The next grant replaces it.
+    #[n(5)]
+    is_reinstated: Option<bool>,
 }
 
 /// One reason for which a provider, the directory or a SCIM source has added a user to a group.
@@ -97,6 +100,15 @@ impl Membership {
         Membership { sub: Some(sub), is_known_manual: Some(true), ..Membership::default() }
     }
 
+    pub(crate) fn reinstated(sub: Sub) -> Membership {
+        Membership { is_reinstated: Some(true), ..Membership::manual(sub) }
+    }
+
+    /// Whether a grant leaves this value unchanged.
+    pub(crate) fn is_permanently_manual(&self) -> bool {
+        self.grants.is_none() && self.is_reinstated.is_none()
+    }
+
     pub(crate) fn granted(sub: Sub, grants: Vec<MembershipGrant>) -> Membership {
         Membership { sub: Some(sub), grants: Some(grants), ..Membership::default() }
     }
@@ -118,6 +130,20 @@ impl Membership {
     /// Splits a cell ID into the user and the group.
     pub fn parse(id: &str) -> Option<(&str, &str)> {
         id.split_once(SEPARATOR)
+    }
+}
+
+impl MembershipOrigin<'_> {
+    /// Whether the user is a member, and only through grants.
+    pub fn is_granted(&self) -> bool {
+        matches!(self, MembershipOrigin::Granted(grants) if !grants.is_empty())
+    }
+}
+
+impl ScimMark {
+    /// The ID of the mark that keeps all mappings from restoring a removed membership. Twins share it.
+    pub(crate) fn removal_id(sub: Sub, group: &str) -> String {
+        format!("/removed/{sub}/{group}")
     }
 }
 
@@ -174,6 +200,9 @@ impl View {
         let values = self.membership_values(user, sub, group);
         if values.iter().any(|value| value.grants.is_none()) {
             return MembershipOrigin::Manual;
+        }
+        if values.is_empty() || self.has_scim_mark(&ScimMark::removal_id(sub, group)) {
+            return MembershipOrigin::Granted(Vec::new());
         }
 
         // A value that lacks a grant may have withdrawn it. But a source's groups are replicated, so the backing alone

@@ -199,7 +199,7 @@ impl View {
         siblings.filter_map(|sibling| sibling.value.read::<UpstreamIdentity>()).filter(|it| !it.is_removed).collect()
     }
 
-    /// The conflicts with the users whom the same account has created. Unrelated users who link one account
+    /// The conflicts with the account's other owners, if it has created one of the two. Users who only link one account
     /// concurrently have none, and the earliest keeps it.
     pub(crate) fn account_conflicts(&self, user: &str, sub: Sub, account: &str) -> Vec<UserConflict> {
         let is_own = |link: &&UpstreamIdentity| link.user == user && link.sub == sub;
@@ -211,8 +211,13 @@ impl View {
         let has_absorbed = |user: &str, sub: Sub, other: Sub| {
             self.merges_into(user, sub).iter().any(|merge| merge.duplicate_sub == other)
         };
+        let is_created = |user: &str, sub: Sub| !self.profile_source_records(account, user, sub).is_empty();
         let twins = others.into_iter().filter(|other| {
-            other.sub == sub || has_absorbed(user, sub, other.sub) || has_absorbed(&other.user, other.sub, sub)
+            other.sub == sub
+                || is_created(user, sub)
+                || is_created(&other.user, other.sub)
+                || has_absorbed(user, sub, other.sub)
+                || has_absorbed(&other.user, other.sub, sub)
         });
         let mut conflicts = Vec::from_iter(twins.map(|twin| match self.get::<Sub>(&twin.user) == Some(&twin.sub) {
             true => UserConflict::Twin(twin.user.clone()),

@@ -85,7 +85,7 @@ pub(crate) enum ScimFact {
     /// The user with this `externalId` was deleted, so a sign-in must not create them again.
     Deleted,
     /// The source deleted the user with this [identity](ScimRecord::identity), whom an administrator had disabled or
-    /// scheduled for offboarding.
+    /// otherwise restricted.
     Blocked,
     /// The deleted user with this [identity](ScimRecord::identity) had the name that follows it in the value, and
     /// may get it again.

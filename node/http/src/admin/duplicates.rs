@@ -83,7 +83,7 @@ pub(super) fn warnings(view: &View) -> Vec<Condition> {
     let waiting = view.users_awaiting_approval().take(MAX_WARNINGS).map(|user| {
         Message::new(
             "user_awaiting_approval",
-            "the new user {name:?} is disabled, because their external account belonged to a deleted user, or has \
+            "the new user {name:?} is disabled, because their external account belonged to another user, or has \
              the name of an earlier account: merge them into the person's earlier user with `symbolon user merge`, \
              or decide with `symbolon user enable` or `symbolon user disable`",
             &[&view.user_name(user)],
