@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, bail, ensure};
 use symbolon_core::oauth::{SignatureCache, verify};
-use symbolon_core::state::EntryId;
+use symbolon_core::state::{EntryId, View};
 
 pub(crate) use self::probes::{ProbeScene, RevocationProbes};
 use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
@@ -67,9 +67,9 @@ impl Check for RevocationCheck {
         // If the sets of revocations converged, all nodes hold each revocation that any node has seen and still keeps.
         for state in end.nodes {
             let known = self.known.get(&state.node).into_iter().flatten();
-            let known = known.filter(|id| state.view.entries.contains(id));
-            for id in known {
-                if let Some(other) = end.find_node(|other| !other.view.entries.contains(id)) {
+            for (id, expiry) in known.filter_map(|id| Some((id, state.view.entries.expiry(id)?))) {
+                let lacks = |view: &View| !view.entries.contains(id) && expiry > view.entries.purge_mark();
+                if let Some(other) = end.find_node(|other| lacks(other.view)) {
                     let node_name = end.name(state.node);
                     bail!("{node_name} has the revocation of {id:?}, but {other} does not");
                 }
