@@ -176,9 +176,8 @@ async fn signed_in_user_links_an_upstream_account() {
     let html = String::from_utf8_lossy(&account.body).into_owned();
     assert!(html.contains("Account removed") && !html.contains(&remove), "{html}");
     browser.clear_cookies(&here);
-    assert!(follow_redirects(&mut browser, &start).await.0.starts_with(REDIRECT_URI));
-    let session = browser.get("/api/auth/session").await.expect(200).json();
-    assert_eq!(session["user"], "bob-2", "the account opens what was Bob's no more");
+    assert!(!follow_redirects(&mut browser, &start).await.0.starts_with(REDIRECT_URI));
+    assert_eq!(here.admin_get("users/bob-2").await["disabled"], true, "the account's new user awaits approval");
 }
 
 #[tokio::test]
