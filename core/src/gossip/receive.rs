@@ -456,11 +456,12 @@ impl Peer {
         thresholds: &Thresholds,
         now: Tick,
     ) -> Result<Option<ReceivedDelta>, Reject> {
-        if self.known.incoming.as_ref().is_none_or(|staging| staging.number != number) {
+        if self.known.incoming.as_ref().is_none_or(|staging| staging.number < number) {
             self.discard_staged_delta();
             self.known.incoming = Some(IncomingDelta::new(number, vector.clone(), now).with_thresholds(thresholds));
         }
-        let Some(staging) = self.known.incoming.as_mut() else {
+        // A part of an earlier delta was overtaken, and must not restart the transfer that has replaced it.
+        let Some(staging) = self.known.incoming.as_mut().filter(|staging| staging.number == number) else {
             return Ok(None);
         };
         match staging.stage_part(vector, part, now) {
