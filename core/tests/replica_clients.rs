@@ -362,6 +362,49 @@ fn concurrent_clients_with_one_id_do_not_share_secrets() {
 }
 
 #[test]
+fn rotation_of_a_deleted_clients_secret_does_not_apply_to_the_next_client_with_its_generated_id() {
+    let mut cluster = Cluster::with_nodes(2);
+    let id = cluster.expect_ok(0, CreateClient(shop_client())).id;
+    cluster.run_ms(5_000);
+
+    cluster.set_partitioned(0, 1, true);
+    cluster.expect_ok(0, DeleteClient { id: id.clone() });
+    let secret = cluster.expect_ok(0, create_with_credentials(&id, "")).secret.expect("a secret");
+    cluster.run_ms(1_000);
+    cluster.expect_ok(1, RotateSecret { id: id.clone() });
+    cluster.heal(0, 1, 30_000);
+
+    for node in &cluster.nodes {
+        let valid = node.view.client_secret(&id).expect("the client has a secret");
+        assert!(valid.current == *Sha256::digest(secret.as_bytes()) && valid.former.is_none());
+    }
+}
+
+#[test]
+fn registration_token_of_a_deleted_client_does_not_manage_the_next_client_with_its_id() {
+    use symbolon_core::admin::{ManageRegistration, Register, RegistrationAction};
+
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.edit_configs(|config| config.registration = symbolon_core::config::Registration::Open);
+    cluster.run_ms(5_000);
+    let document = serde_json::json!({ "redirect_uris": ["https://new.example/back"] });
+    let record = cluster.ask(0, Register::new(document, None)).expect("registration is open");
+    let [id, token] = ["client_id", "registration_access_token"].map(|field| record[field].as_str().expect("text"));
+    let read =
+        || ManageRegistration { id: id.into(), token: token.to_owned().into(), wish: RegistrationAction::Read };
+    cluster.run_ms(5_000);
+    assert!(cluster.ask(1, read()).is_ok());
+
+    cluster.set_partitioned(0, 1, true);
+    cluster.expect_ok(0, DeleteClient { id: id.into() });
+    cluster.expect_ok(0, create_with_credentials(id, ""));
+    cluster.run_ms(1_000);
+    cluster.expect_ok(1, RotateSecret { id: id.into() });
+    cluster.heal(0, 1, 30_000);
+    assert!(cluster.ask(0, read()).is_err());
+}
+
+#[test]
 fn concurrent_rotation_keeps_the_former_secret_only_if_both_sides_do() {
     for (rotations, is_accepted) in [(1, true), (2, false)] {
         let mut cluster = Cluster::with_nodes(2);

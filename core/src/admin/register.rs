@@ -176,7 +176,7 @@ impl Decision for ManageRegistration {
     fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Value, OAuthError> {
         let bad_token = || invalid_token("the registration access token is not valid for this client");
         let unknown = || EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(self.id.clone())), bad_token());
-        let (client, secrets) = (on.state.get::<Client>(&self.id), on.state.get::<ClientSecret>(&self.id));
+        let (client, secrets) = (on.state.get::<Client>(&self.id), on.state.client_secret(&self.id));
         // An unknown client and a wrong token get the same error, as RFC 7592, section 2.1 requires.
         let (Some(client), Some(secrets)) = (client, secrets) else { return Err(unknown()) };
         let presented: [u8; 32] = Sha256::digest(self.token.as_bytes()).into();

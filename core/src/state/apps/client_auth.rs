@@ -60,7 +60,7 @@ pub struct ClientSecret {
     #[n(2)]
     #[cbor(with = "minicbor::bytes")]
     pub registration: Option<[u8; 32]>,
-    /// Identifies the creation of the client for which the secret was made. Without it, the secret belongs to any client with this id.
+    /// Identifies the creation of the client for which the secret was made. A client with a generated ID has none.
     #[n(3)]
     #[cbor(with = "minicbor::bytes")]
     pub creation: Option<[u8; 16]>,
@@ -124,7 +124,10 @@ impl View {
     pub fn client_secret(&self, id: &str) -> Option<&ClientSecret> {
         let client = self.get::<Client>(id)?;
         let cell = self.cell(ClientSecret::COLLECTION, id)?;
-        let is_own = |secret: &ClientSecret| secret.creation.is_none_or(|creation| Some(creation) == client.creation);
+        let is_exact = |secret: &ClientSecret| secret.creation == client.creation;
+        // Store version 1 wrote no creation. But neither does a deleted client with a generated ID.
+        let accepts_legacy = || client.instance().is_none() && self.latest_matching(id, is_exact).is_none();
+        let is_own = |secret: &ClientSecret| is_exact(secret) || secret.creation.is_none() && accepts_legacy();
         let is_replaced = |secret: &ClientSecret| {
             let mut concurrent = cell.siblings().filter_map(|sibling| sibling.value.read::<ClientSecret>());
             concurrent.any(|other| is_own(other) && other.current != secret.current && other.has_replaced(secret))
