@@ -73,6 +73,22 @@ fn replacement_requires_a_decision_about_every_member() {
 }
 
 #[test]
+fn expulsion_with_the_old_key_needs_a_decision_although_another_member_kept_the_node() {
+    for is_kept in [true, false] {
+        let mut world = World::of(3);
+        let key = new_key(50);
+        assert_eq!(replace(&mut world, 0, &*key, &[0, 1, 2], &[]), Ok(KeyReplacement::Replaced));
+        world.expel(1, 2);
+        world.settle();
+        assert_eq!(replace(&mut world, 1, &*key, &[1], &[]), Ok(KeyReplacement::Undecided(vec![world.id(2)])));
+
+        let (kept, expelled): (&[usize], &[usize]) = if is_kept { (&[1, 2], &[]) } else { (&[1], &[2]) };
+        assert_eq!(replace(&mut world, 1, &*key, kept, expelled), Ok(KeyReplacement::Replaced));
+        assert_eq!(world.members(0).contains(&world.id(2)), is_kept);
+    }
+}
+
+#[test]
 fn replaced_key_is_never_trusted_again() {
     let mut world = World::of(2);
     let (old, keys) = (world.key.clone(), [new_key(50), new_key(51)]);

@@ -28,7 +28,8 @@ pub struct ReplaceClusterKey(pub Vec<Statement>);
 pub enum KeyReplacement {
     /// This node now trusts the new key.
     Replaced,
-    /// Nothing changed, because the new key has neither admitted nor expelled these members.
+    /// Nothing changed, because the new key has neither admitted nor expelled these members, or because only another
+    /// member has chosen to keep them although the old key has expelled them.
     Undecided(Vec<NodeId>),
 }
 
@@ -127,7 +128,13 @@ impl Decision for ReplaceClusterKey {
             ));
         }
         let is_undecided = |node: &NodeId| !roster.is_member(*node) && !roster.is_removed(*node);
-        let undecided: Vec<NodeId> = on.state.roster.members().filter(is_undecided).collect();
+        // The old key's expulsion may be genuine, and later than another member's decision to keep the node.
+        let is_readmitted_elsewhere = |node: &NodeId| {
+            let is_expelled = on.state.roster.is_removed(*node) && !on.state.roster.has_left(*node);
+            is_expelled && self.0.iter().all(|statement| statement.subject() != *node)
+        };
+        let undecided = on.state.roster.members().filter(is_undecided);
+        let undecided: Vec<NodeId> = undecided.chain(roster.members().filter(is_readmitted_elsewhere)).collect();
         if !undecided.is_empty() {
             return Ok((KeyReplacement::Undecided(undecided), Vec::new()));
         }

@@ -342,8 +342,8 @@ async fn expel_nodes(
     let local = keep::local_member(node, &known).await;
     kept.extend(local.filter(|member| !is_in(member, &kept) && !is_in(member, &leaving)));
     keep::check_choice(&known, &kept, &leaving)?;
-    // Such a member would ignore the expulsion, and pass the new wrapping key to the compromised node.
-    let is_behind = |member: &&Member| compromised && member.has_other_cluster_key && !is_in(member, &leaving);
+    // Such a member would ignore the expulsion, and keep exchanging changes and keys with the node.
+    let is_behind = |member: &&Member| member.has_other_cluster_key && !is_in(member, &leaving);
     if let Some(member) = known.members.iter().find(is_behind) {
         return Err(Failure::Failed(format!(
             "{} trusts another cluster key: first run `symbolon node rotate-key --existing` on every member that lacks \

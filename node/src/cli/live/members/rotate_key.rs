@@ -132,9 +132,12 @@ async fn submit(
         return Ok(());
     }
 
-    let describe = |id: &String| known.find(id).map_or_else(|_| id.clone(), describe_member);
+    let describe = |id: &String| match known.expelled.iter().find(|member| member.node_id == *id) {
+        Some(member) => format!("{}, which the old key has expelled", describe_member(member)),
+        None => known.find(id).map_or_else(|_| id.clone(), describe_member),
+    };
     let cause = match is_existing {
-        true => "this node has received no decision of that key about these members (check the key)",
+        true => "this node needs your decision about these members (unless you mistyped the key)",
         false => "anyone with the old key could have added these members",
     };
     Err(Failure::Usage(format!(
