@@ -32,6 +32,8 @@ struct MonotonicityCheck {
 struct ObservedState {
     vector: VersionVector,
     purge_mark: Wall,
+    /// Whether that mark was ahead of the node's clock.
+    was_mark_ahead: bool,
     /// The revocations of all sessions and tokens.
     global_revocations: WriteVector,
     revoked: Vec<(Wall, EntryId)>,
@@ -71,10 +73,14 @@ impl Check for MonotonicityCheck {
         let is_new = std::mem::replace(&mut previous.global_revocations, revocations.clone()) != revocations;
         // A purge mark that is ahead of the node's clock comes from a time when that clock was wrong, and may go back too.
         let latest = view.read.wall.after(moment.plan.gossip.config().max_clock_drift);
-        if view.entries.purge_mark() < previous.purge_mark && !is_new && previous.purge_mark <= latest {
+        // The previous process may have stored the lower mark, and ended before it could publish it.
+        let is_boot = matches!(observation, Observation::Booted { .. });
+        let is_ahead = previous.purge_mark > latest || is_boot && previous.was_mark_ahead;
+        if view.entries.purge_mark() < previous.purge_mark && !is_new && !is_ahead {
             bail!("the purge mark, the time up to which expired revocations are deleted, moved backward");
         }
         previous.purge_mark = view.entries.purge_mark();
+        previous.was_mark_ahead = previous.purge_mark > latest;
         for record in view.nodes.values().filter(|_| !same_records) {
             let known = previous.records.entry(record.node).or_default();
             ensure!(record.version >= *known, "the record of {} reverted to an older version", record.name);

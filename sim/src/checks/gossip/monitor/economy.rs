@@ -202,7 +202,13 @@ impl GossipMonitor {
         let (peer, copies) = (scene.name(frame.to), &mut self.processes[frame.from].links[frame.to].copies);
         if let Some(FutileRounds { began_ms, count, .. }) = copies.futile {
             let elapsed_ms = scene.at_ms - began_ms;
-            let intervals = elapsed_ms / (scene.plan.gossip.config().interval.as_millis() as u64).max(1);
+            // A node that is catching up also schedules rounds by the round timeout.
+            let config = scene.plan.gossip.config();
+            let interval = match frame.view.may(Activity::Validate) {
+                true => config.interval,
+                false => config.interval.min(config.round_timeout),
+            };
+            let intervals = elapsed_ms / (interval.as_millis() as u64).max(1);
             if count > u64::from(MAX_COPIES) + (1 + intervals) * MAX_FUTILE_ROUNDS_PER_INTERVAL {
                 return Err(
                     INVARIANT.violation(format!("{count} rounds with {peer} in {elapsed_ms} ms made no progress"))

@@ -241,7 +241,9 @@ impl GossipMonitor {
         }
         let is_accepted = !is_rejected && (round_peer.is_some() || matches!(input, Input::Request { .. }));
         let link = &mut process.links[frame.from];
-        link.counts.record_arrival(scene, &frame, is_accepted);
+        // A node that has asked only about membership may ignore the rest of the reply.
+        let is_unrequested = round_peer.and(link.round.as_ref()).is_some_and(|round| round.request.data().is_none());
+        link.counts.record_arrival(scene, &frame, is_accepted && !is_unrequested);
         link.backlog.record_arrival(scene, &frame);
         if !is_accepted || (round_peer.is_some() && frame.message.is_none()) {
             self.record_disturbance(scene.node, frame.from);
