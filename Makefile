@@ -31,7 +31,9 @@ TARGET = $(or $(CARGO_TARGET_DIR),target)
 BINARIES = --workspace --bins --test scenarios
 # The profile `sim` builds only the simulator.
 PROGRAMS = $(if $(filter sim,$(PROFILE)),--package symbolon-sim) --bins
-BUILD = $(CARGO) build --locked --profile $(PROFILE) $(if $(filter dev,$(PROFILE)),$(BINARIES),$(PROGRAMS))
+# OPTIMIZE_SIM=1 lengthens the `dev` build, and shortens simulations. That pays only with the slow tests, as in .ci/run.
+SIM_CONFIG = $(if $(call on,$(OPTIMIZE_SIM)),--config profile.dev.package.symbolon-sim.opt-level=1)
+BUILD = $(CARGO) build --locked $(SIM_CONFIG) --profile $(PROFILE) $(if $(filter dev,$(PROFILE)),$(BINARIES),$(PROGRAMS))
 # The test binaries of `make test`. AREA names one of them, or `unit` for the unit tests of all libraries.
 TESTS = $(if $(filter unit,$(AREA)),--lib,$(if $(AREA),--test $(AREA),--tests))
 MUTANTS = --features mutants
@@ -84,7 +86,7 @@ endif
 test: tools ## run the tests; AREA=core ONLY=oauth_token selects some, SLOW=1 adds the slow ones, and FULL=1 also runs every case of each loop
 	@if $(CARGO) nextest --version >/dev/null 2>&1; then run='nextest run'; else run=test; fi; \
 	{ [ "$$(ulimit -Sn)" -ge 10240 ] || ulimit -Sn 10240 || ulimit -Sn hard || true; } 2>/dev/null; \
-	set -x; $(if $(call on,$(FULL)),SYMBOLON_FULL_TESTS=1) $(CARGO) $$run --locked --workspace --no-fail-fast $(TESTS) -- $(ONLY) $(if $(call on,$(SLOW) $(FULL)),--include-ignored)
+	set -x; $(if $(call on,$(FULL)),SYMBOLON_FULL_TESTS=1) $(CARGO) $$run --locked $(SIM_CONFIG) --workspace --no-fail-fast $(TESTS) -- $(ONLY) $(if $(call on,$(SLOW) $(FULL)),--include-ignored)
 
 .PHONY: raft
 raft: tools ## run the tests of the engine's raft-rs example
