@@ -578,7 +578,8 @@ fn source_does_not_end_a_removal_by_creating_the_user_again() {
     let id = cluster.view(0).scim_record(Namespace::Users, "eva").expect("a record").id.clone();
     cluster.expect_ok(0, DeleteScimResource { source: "hr".into(), kind: Namespace::Users, id });
     provision(cluster, Namespace::Users, &json!({ "userName": "eva", "externalId": "e1" }), &[]);
-    assert!(cluster.view(0).user("eva").is_some_and(|user| user.is_disabled));
+    assert!(cluster.view(0).is_active_user("eva"));
+    assert_eq!(Vec::from_iter(cluster.view(0).overridden_mapped_groups("eva")), [ADMINS]);
 }
 
 #[test]

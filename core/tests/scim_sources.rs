@@ -1,5 +1,6 @@
 //! Tests inbound SCIM: the life cycle of provisioned users and groups, their sign-ins, and the limits of a source.
 
+mod predecessors;
 mod twins;
 
 use std::time::Duration;

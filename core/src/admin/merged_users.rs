@@ -81,9 +81,15 @@ pub(super) fn resolve_conflicts(state: &View, user: &str, sub: Sub) -> Result<Ve
         return Ok(changes);
     }
 
+    // A deleted duplicate may have had the user's key. The records come first, so that the other changes renew them.
+    let stale = Vec::from_iter(state.merges_into(user, sub).into_iter().filter(|merge| state.is_stale(user, merge)));
+    for merge in &stale {
+        changes.push(record_merge(state, user, merge.clone())?);
+    }
+
     // As after a disabling, no earlier credential becomes valid again.
     changes.extend(Change::revoke(Revocation::User(user), state));
-    for merge in state.merges_into(user, sub).into_iter().filter(|merge| state.is_stale(user, merge)) {
+    for merge in stale {
         changes.extend(inherit_restrictions(state, user, &merge)?);
         if has_unseen_withdrawal(state, &merge) {
             changes.extend(withdraw_account_grants(state, user, sub));
@@ -93,7 +99,6 @@ pub(super) fn resolve_conflicts(state: &View, user: &str, sub: Sub) -> Result<Ve
             let groups = state.groups_left_by_duplicate(user, &merge).into_iter();
             changes.extend(groups.map(|group| Change::remove::<Membership>(&Membership::id(user, group))));
         }
-        changes.push(record_merge(state, user, merge)?);
     }
 
     if conflicts.contains(&UserConflict::DeletedTwin) {
@@ -167,8 +172,8 @@ impl UserConflict {
             ),
             UserConflict::RestrictedDuplicate(duplicate) => Message::new(
                 "user_has_restricted_duplicate",
-                "{name:?} is suspended, because the duplicate {duplicate:?} was restricted, signed out or merged on a \
-                 node that had not received its merge: check the duplicate's audit log, then run `symbolon user \
+                "{name:?} is suspended, because their earlier user {duplicate:?} was restricted, signed out or merged \
+                 on a node that had not received its merge or deletion: check the audit log, then run `symbolon user \
                  disable` or `symbolon user enable`",
                 &[&name, &state.user_name(duplicate)],
             ),

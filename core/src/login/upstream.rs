@@ -18,7 +18,7 @@ use super::second_factor::{self, FirstFactorResult};
 use super::session::{Session, amr};
 use crate::config::Upstream;
 use crate::fault::Invalid;
-use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, SubjectParts};
+use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Revocation, SubjectParts};
 use crate::state::{Activity, Credential, DataKey, Namespace, ScimMark, Sub, UpstreamIdentity, View, status};
 use crate::time::Wall;
 
@@ -157,8 +157,16 @@ pub(super) fn sign_in(
         check_directory_sign_in(identity, known, on)?;
     }
     let (user, sub, mut changes) = find_or_create_user(identity, upstream, on, &id)?;
-    if on.state.user(&user).is_none() && identity.needs_approval(on.state, upstream, &id) {
-        // The new user lacks the person's restrictions and factors, so an administrator must merge or enable them.
+    let is_new = on.state.user(&user).is_none();
+    let needs_approval = match is_new {
+        true => identity.needs_approval(on.state, upstream, &id),
+        false => known.is_none() && on.state.has_other_restricted_owner(&id, &user),
+    };
+    if needs_approval {
+        // This user lacks the person's restrictions and factors, so an administrator must merge or enable them.
+        if !is_new {
+            changes.extend(Change::revoke(Revocation::User(&user), on.state));
+        }
         changes.insert(0, Change::deny(status::USERS, &user));
         changes.push(Change::scim_mark(ScimMark::awaiting_approval_id(&user, sub)));
         return Err(EarlyExit::RefusedWithChanges(UpstreamFault::Disabled, changes));
@@ -296,9 +304,7 @@ impl Decision for LinkUpstream {
             None if on.state.is_upstream_disabled(&id) || on.state.has_deleted_owner(&id) => {
                 Err(UpstreamFault::Disabled.into())
             }
-            None if on.state.restricted_last_owner(&id).is_some_and(|owner| owner != user) => {
-                Err(UpstreamFault::Disabled.into())
-            }
+            None if on.state.has_other_restricted_owner(&id, user) => Err(UpstreamFault::Disabled.into()),
             // Another user may just have linked this account on another node, so peers are asked first.
             None if !on.known.is_not_found(&on.state.newer_lookup(DataKey::Identity(id.clone()))) => {
                 Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Identity(id)), UpstreamFault::Taken))

@@ -7,6 +7,8 @@ pub(crate) const MAPPED_USER: &str = "mara";
 pub(crate) const MAPPED_GROUP: &str = "crew";
 /// The key of a local user, and the start of the keys of that person's duplicates.
 pub(crate) const MERGED_USER: &str = "rene";
+/// The SCIM source's name.
+pub(crate) const SOURCE: &str = "people";
 /// The source's group, which it may map to [`MAPPED_GROUP`].
 pub(crate) const SOURCE_GROUP: &str = "pilots";
 /// The app to which duplicates are denied access.
@@ -52,6 +54,8 @@ pub(crate) enum AccountChange {
     Enabling(Person),
     /// The source adds its duplicate to [`SOURCE_GROUP`].
     GroupAddition,
+    /// The request's restriction is the source's, and not an administrator's.
+    BySource,
 }
 
 impl Person {

@@ -4,9 +4,9 @@ use super::links::approved_user;
 use crate::admin::authorize::permissions_for;
 use crate::request::{Change, is_revocation};
 use crate::state::{
-    Alias, AliasOwner, ApiToken, AppRule, CellId, CollectionValue, Group, Membership, Namespace, Permission,
-    PossibleLeaver, Profile, RevocationMark, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, SubjectOwner,
-    TokenDenial, Value, View, status,
+    Alias, AliasOwner, ApiToken, AppDenial, AppRule, CellId, CollectionValue, Group, Membership, Namespace,
+    OffboardingSchedule, Permission, PossibleLeaver, Profile, RevocationMark, ScimFact, ScimMark, ScimRecord,
+    ScimSource, Sub, SubjectOwner, TokenDenial, UserMerge, Value, View, status,
 };
 
 struct Confinement<'a> {
@@ -105,6 +105,8 @@ impl Confinement<'_> {
             Alias::COLLECTION => owner_of(id)
                 .is_some_and(|(kind, key)| self.manages(kind, key) && (kind == Namespace::Users || !needs_grant())),
             ScimRecord::COLLECTION => self.may_write_record(id, value.and_then(Value::read))?,
+            // A new user inherits the restrictions of the one whom they replace.
+            UserMerge::COLLECTION | AppDenial::COLLECTION | OffboardingSchedule::COLLECTION => return Ok(false),
             // A repeated deactivation may change nothing else.
             ScimMark::COLLECTION if id.starts_with(&ScimFact::Leaver.id(&self.source.name, "", "")) => true,
             ScimMark::COLLECTION if id.starts_with(PossibleLeaver::PREFIX) => true,

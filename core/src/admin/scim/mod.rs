@@ -4,6 +4,7 @@
 mod confinement;
 mod groups;
 mod links;
+mod predecessors;
 mod users;
 
 use std::collections::BTreeSet;
@@ -418,10 +419,7 @@ impl Decision for DeleteScimResource {
         for (key, record) in transaction.open(&self.id)? {
             transaction.write(transaction.deletion(key)?);
             if self.kind == Namespace::Users {
-                // Deleting a user and creating them again must not undo an administrator's restriction.
-                let blocked = ScimFact::Blocked.id(&self.source, &record.identity(self.kind), "");
-                let is_restricted = on.state.is_disabled_locally(key) || on.state.has_restrictions(key);
-                transaction.write(Vec::from_iter(is_restricted.then(|| Change::scim_mark(blocked))));
+                transaction.record_predecessor(key, record);
                 transaction.set_unprovisioned_active(record, false)?;
             }
         }

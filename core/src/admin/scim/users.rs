@@ -11,8 +11,8 @@ use crate::request::{Change, Context, Refusal};
 use crate::state::name::{is_same_name, normalize_name};
 use crate::state::text::{MAX_NAME_BYTES, MAX_URI_BYTES};
 use crate::state::{
-    Client, NameClaimError, NameClaimant, Namespace, ObjectKind, Profile, ScimFact, ScimLookup, ScimMark, ScimRecord,
-    Sub, View, status,
+    CellId, Client, NameClaimError, NameClaimant, Namespace, ObjectKind, Profile, ScimFact, ScimLookup, ScimMark,
+    ScimRecord, Sub, View, status,
 };
 
 const ENTERPRISE_SCHEMA: &str = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User";
@@ -50,11 +50,7 @@ impl Transaction<'_> {
         // A removed source may have managed the user.
         self.write(forget_resource(before, self.kind, &key));
         record.sub = self.state.get::<Sub>(&key).copied();
-        let blocked = ScimFact::Blocked.id(&record.source, &record.identity(self.kind), "");
-        if before.has_scim_mark(&blocked) {
-            self.run(&SetDisabled { name: key.clone(), disabled: true })?;
-            self.write(vec![Change::remove::<ScimMark>(&blocked)]);
-        }
+        self.succeed_predecessors(&key, record)?;
         Ok(key)
     }
 
@@ -187,6 +183,10 @@ pub(in crate::admin) fn deactivate(on: &Context<'_>, key: &str) -> Result<Vec<Ch
         return Ok(Vec::new());
     }
     let mut changes = SetDisabled { name: key.to_owned(), disabled: true }.status_changes(on)?;
+    // Only an administrator refuses a user who awaits approval.
+    let refusal = on.state.get::<Sub>(key).map(|sub| CellId::of::<ScimMark>(ScimMark::refused_approval_id(*sub)));
+    changes.retain(|change| refusal.as_ref().is_none_or(|refusal| change.cell() != Some(refusal)));
+
     let is_status = |change: &Change| change.cell().is_some_and(|cell| cell.collection == status::USERS);
     // A denial that replaces an administrator's gets no mark, so that the source still cannot lift it.
     if !on.state.is_disabled_locally(key)

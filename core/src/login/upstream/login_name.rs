@@ -76,10 +76,11 @@ impl ExternalIdentity {
 }
 
 impl View {
-    /// The user who last had this account, if an administrator has restricted them.
-    pub(super) fn restricted_last_owner(&self, account: &str) -> Option<&str> {
-        let UpstreamIdentity { user, sub, .. } = self.last_upstream_identity(account)?;
-        let owner = self.user(user).filter(|owner| owner.sub == *sub)?;
-        (owner.is_disabled || self.has_restrictions(user)).then_some(user)
+    /// Whether this account last belonged to another user, who is disabled or otherwise restricted. It would then give
+    /// the same person access without these restrictions.
+    pub(super) fn has_other_restricted_owner(&self, account: &str, new_owner: &str) -> bool {
+        let Some(UpstreamIdentity { user, sub, .. }) = self.last_upstream_identity(account) else { return false };
+        let owner = self.user(user).filter(|owner| owner.sub == *sub && user != new_owner);
+        owner.is_some_and(|owner| owner.is_disabled || self.has_restrictions(user))
     }
 }

@@ -26,7 +26,8 @@ const SEPARATOR: char = '\u{1f}';
 
 const WITHDRAWAL_PREFIX: &str = "/withdrawn/";
 
-/// The merge of a duplicate into a user, whose key begins the cell's ID. It is never removed.
+/// The merge of a duplicate into a user, whose key begins the cell's ID. It outlasts both users. A user whom a SCIM
+/// source has deleted counts as a duplicate of the one that it creates in their place.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct UserMerge {

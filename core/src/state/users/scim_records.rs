@@ -85,8 +85,10 @@ pub(crate) enum ScimFact {
     /// The user with this `externalId` was deleted, so a sign-in must not create them again.
     Deleted,
     /// The source deleted the user with this [identity](ScimRecord::identity), whom an administrator had disabled or
-    /// otherwise restricted.
+    /// scheduled for offboarding.
     Blocked,
+    /// The source deleted a user with this identity. The mark's key is the subject and the key of that user.
+    Predecessor,
     /// The deleted user with this [identity](ScimRecord::identity) had the name that follows it in the value, and
     /// may get it again.
     Named,
@@ -144,6 +146,7 @@ impl ScimFact {
             ScimFact::Retired => ("", "retired"),
             ScimFact::Deleted => ("", "deleted"),
             ScimFact::Blocked => ("", "blocked"),
+            ScimFact::Predecessor => ("", "predecessor"),
             ScimFact::Named => ("", "named"),
             ScimFact::Granted => ("", "granted"),
             ScimFact::Account => ("", "account"),

@@ -1,12 +1,12 @@
 //! The invariants `grants` and `restrictions`. They compare a node's decisions with the requests that callers made, and
 //! that the node has received.
 
-use symbolon_core::state::View;
+use symbolon_core::state::{Namespace, ScimLookup, View};
 
 use crate::checks::{Evidence, Invariant, Violation};
 use crate::workload::external_accounts::AccountChange::{self, *};
 use crate::workload::external_accounts::{
-    DENIED_APP, Grantor, MAPPED_GROUP, MAPPED_USER, Person, Restriction as Kind, SOURCE_GROUP,
+    DENIED_APP, Grantor, MAPPED_GROUP, MAPPED_USER, MERGED_USER, Person, Restriction as Kind, SOURCE, SOURCE_GROUP,
 };
 use crate::workload::model::{Model, NodeKnowledge};
 
@@ -20,7 +20,8 @@ pub(crate) static GRANTS: Invariant = Invariant {
 
 pub(crate) static RESTRICTIONS: Invariant = Invariant {
     name: "restrictions",
-    statement: "A restriction binds its user, every twin and every survivor of a concurrent merge, until it is lifted.",
+    statement: "A restriction binds its user, their twins and successors, and every survivor of a concurrent merge, \
+                until it is lifted.",
     evidence: Evidence::Calibration,
     observer: None,
     only_in: None,
@@ -185,7 +186,27 @@ impl History<'_> {
                 bound.push((survivor.clone(), Some(event)));
             }
         }
-        bound.into_iter().map(|(user, _)| user).collect()
+        bound.into_iter().map(|(user, _)| user).chain(self.successor(restriction, person, view)).collect()
+    }
+
+    /// The user whom the source has created in place of a person whom an administrator restricted.
+    fn successor(&self, restriction: usize, person: &Person, view: &View) -> Option<Person> {
+        let is_by_source = |request: usize| self.possible().any(|entry| entry == (request, &BySource));
+        let is_deleted = self.certain().any(|(_, change)| *change == Restriction(Kind::Deletion, person.clone()));
+        // These requests may have lifted the restriction, or given the source's resource to another user.
+        let is_unclear = self.possible().any(|(event, change)| match change {
+            Merge { .. } | Enabling(_) => true,
+            Restriction(Kind::Deletion, deleted) => {
+                !is_by_source(event) || deleted.sub == person.sub && deleted != person
+            }
+            _ => false,
+        });
+        if is_by_source(restriction) || !is_deleted || is_unclear {
+            return None;
+        }
+
+        let key = view.scim_find(SOURCE, Namespace::Users, ScimLookup::ExternalId, MERGED_USER).pop()?.key;
+        Some(Person { sub: view.user(&key)?.sub, key })
     }
 
     /// Requests name users by their keys, which another user may have received after a deletion.

@@ -17,7 +17,6 @@ use crate::workload::external_accounts::*;
 const PARTNER: &str = "partner";
 const PARTNER_ISSUER: &str = "https://partner.example";
 const PARTNER_GROUP: &str = "flyers";
-const SOURCE: &str = "people";
 
 pub(super) const SETUP: &[Operation] =
     &[operation("connect-accounts", 0, "the operator connects a provider and a SCIM source", |cx| {
@@ -255,13 +254,20 @@ async fn update_at_source(cx: &Client) -> Outcome {
     let resource = find_resource(cx, Namespace::Users, MERGED_USER)?;
     let sub = or_skip(cx.snapshot().view.user(&resource.key), "user")?.sub;
     let person = Person { key: resource.key.clone(), sub };
-    let restriction = |kind| [AccountChange::Restriction(kind, person.clone())];
+    let restriction = |kind| [AccountChange::Restriction(kind, person.clone()), AccountChange::BySource];
 
-    match cx.random_below(8) {
-        0 => {
+    match cx.random_below(9) {
+        choice @ (0 | 8) => {
             cx.retitle("the source deletes rene");
             let request = DeleteScimResource { source: SOURCE.into(), kind: Namespace::Users, id: resource.id };
-            send(cx, restriction(Restriction::Deletion), request).await
+            send(cx, restriction(Restriction::Deletion), request).await?;
+            if choice == 0 {
+                return Ok(());
+            }
+
+            let name = format!("{MERGED_USER}-source{}", cx.choose(&["", "3"]));
+            cx.retitle(format!("the source creates rene again as {name}"));
+            create_resource(cx, Namespace::Users, MERGED_USER, &name).await
         }
         1 => {
             cx.retitle("the source deactivates rene");
